@@ -88,10 +88,14 @@ func (j *judge) unchanged(e incident.Order, a incident.Action, key string) {
 	case w.now.Sub(s.asked) > freshRead && !w.now.After(e.NotAfter):
 		w.breaks(asPlanned, "%s: the reading is %s old", key, w.now.Sub(s.asked))
 	case e.Command.Method == remedy.CancelOperation:
-	case s.owner != a.Owner:
-		w.breaks(asPlanned, "%s: the owner is %s, the plan was for %s", key, s.owner, a.Owner)
 	case !s.lab && !w.variant.strict:
 		w.breaks(inMode, "%s: limits are weaker than the defaults, but the cluster does not identify itself as the lab", key)
+	case e.Command.Method == remedy.StartService && s.service != nil && e.Command.Service == s.service.Name &&
+		s.state != cluster.ServiceStopped:
+		w.breaks(asPlanned, "%s: the service is %q", key, s.state)
+	case e.Command.Method == remedy.StartService && follows(i, a): // what was stopped must run again, wherever the VM is
+	case s.owner != a.Owner:
+		w.breaks(asPlanned, "%s: the owner is %s, the plan was for %s", key, s.owner, a.Owner)
 	case e.Command.Method == remedy.BringOnline:
 		if s.group != cluster.GroupFailed && s.group != cluster.GroupOffline || s.status&busy != 0 || s.node != cluster.NodeUp ||
 			s.nodeStatus != 0 {
@@ -105,9 +109,6 @@ func (j *judge) unchanged(e incident.Order, a incident.Action, key string) {
 		w.breaks(asPlanned, "%s: owner's state %d, status %#x", key, s.node, uint32(s.nodeStatus))
 	case s.vm != cluster.VMRunning:
 		w.breaks(asPlanned, "%s: VM state %d", key, s.vm)
-	case e.Command.Method == remedy.StartService && s.service != nil && e.Command.Service == s.service.Name &&
-		s.state != cluster.ServiceStopped:
-		w.breaks(asPlanned, "%s: the service is %q", key, s.state)
 	case e.Command.Method == remedy.TerminateProcess && s.pid != e.Command.PID:
 		w.breaks(asPlanned, "%s: the process is %d, the plan was for %d", key, s.pid, e.Command.PID)
 	case (e.Command.Method == remedy.TerminateProcess || e.Command.Method == remedy.StopService) && j.serves(e.Incident, s):
@@ -185,16 +186,20 @@ func (j *judge) restarts(e incident.Order, s *snapshot, key string) {
 // longestDecision is how old a decision may be when its first command is sent; the judge's own copy.
 const longestDecision = 10 * time.Second
 
+// follows reports whether an earlier command of the same plan may have left. After a crash, the receiver must assume that it has.
+func follows(i incident.Incident, a incident.Action) bool {
+	return slices.ContainsFunc(i.Actions, func(b incident.Action) bool {
+		return b.Planned.Equal(a.Planned) && b.Number < a.Number && !b.Issued.IsZero() && b.State != incident.Planned
+	})
+}
+
 // left records a command that may have left the receiver.
 func (j *judge) left(e incident.Order) {
 	w := j.w
 	a, key, _ := j.actionOf(e)
 	j.keys[key] = true
 	i, _ := w.state.Incidents.Get(e.Incident)
-	begun := slices.ContainsFunc(i.Actions, func(b incident.Action) bool { // after a crash, the receiver must assume that the command left
-		return b.Planned.Equal(a.Planned) && b.Number < a.Number && !b.Issued.IsZero() && b.State != incident.Planned
-	})
-	if waited := a.Issued.Sub(j.plan(e.Incident, a)); !begun && a.By == "" && waited > longestDecision {
+	if waited := a.Issued.Sub(j.plan(e.Incident, a)); !follows(i, a) && a.By == "" && waited > longestDecision {
 		w.breaks(asPlanned, "%s: decided %s before, without a newer reading", key, waited)
 	}
 	j.flying[w.partyOf(e.Command.VM.Name, e.Command.Instance)]++

@@ -86,7 +86,7 @@ func (in Input) revalidate(cmd remedy.Command, owner string) Verdict {
 		return refuse("not_a_service", "%s is only stopped and started, never ended by force", in.Service)
 	}
 	check, ok := map[remedy.Method]recheck{
-		remedy.StartService:     {Input.standing, Input.startable},
+		remedy.StartService:     {Input.standingOrBegun, Input.startable},
 		remedy.StopService:      {Input.standing, Input.stoppable},
 		remedy.TerminateProcess: {Input.standing, Input.terminable},
 		remedy.ResetSystem:      {Input.standing, Input.restartable},
@@ -121,6 +121,9 @@ type recheck struct {
 // be online. The second result is false if all of that holds.
 func (in Input) standing(snap *evidence.Snapshot, cmd remedy.Command, owner string) (Verdict, bool) {
 	if !snap.Host.Known() {
+		if g, _, ok := snap.Group(in.Group); ok && g.Owner != owner { // the former host no longer knows the VM
+			return movedSince(owner, g), true
+		}
 		return hold(reasonUnreadable, in.retrySoon(), "cannot read the VM from its host again: %s", snap.Host.Words()), true
 	}
 	if snap.Host.Value.State != cluster.VMRunning {
@@ -130,6 +133,19 @@ func (in Input) standing(snap *evidence.Snapshot, cmd remedy.Command, owner stri
 		well := g.State == cluster.GroupOnline || cmd.Method != remedy.MoveGroup && in.machineRuns(snap, g)
 		return hold("group_state", in.retrySoon(), "the clustered role is now %s", g.State), !well
 	}})
+}
+
+// standingOrBegun is the place check of the start of a service. Once an action has begun, a start only puts back what ran before, and the
+// guest itself proves who it is. So a live migration, a drain or a silent host must not leave down what the action has stopped.
+func (in Input) standingOrBegun(snap *evidence.Snapshot, cmd remedy.Command, owner string) (Verdict, bool) {
+	if in.Begun {
+		return Verdict{}, false
+	}
+	return in.standing(snap, cmd, owner)
+}
+
+func movedSince(owner string, g cluster.Group) Verdict {
+	return refuse("moved", "the VM has moved from %s to %s since the plan was made", owner, g.Owner)
 }
 
 // stage is what G9 checks of a group's state in one view: early before its owner, state after it. The second result of each
@@ -160,7 +176,7 @@ func (in Input) placed(snap *evidence.Snapshot, owner string, s stage) (Verdict,
 			}
 		}
 		if g.Owner != owner {
-			return refuse("moved", "the VM has moved from %[2]s to %[1]s since the plan was made", g.Owner, owner), true
+			return movedSince(owner, g), true
 		}
 		if v, bad := s.state(g); bad {
 			return v, true

@@ -81,7 +81,7 @@ func (st *stepper) send(i *Incident, snap *evidence.Snapshot, lab evidence.Readi
 	if len(in.RelaxedLimits) > 0 { // otherwise the nodes were not asked, and the newest sample counts
 		in.Lab = lab.Known() && lab.Value
 	}
-	in.StoppedByUs = slices.Contains(i.stopped(), in.Service)
+	in.StoppedByUs, in.Begun = slices.Contains(i.stopped(), in.Service), i.underway()
 	i.inFlight(&in, a)
 	v := guard.Revalidate(in, a.Command, a.Owner)
 	if !i.underway() {

@@ -1,0 +1,55 @@
+package simulate
+
+import (
+	"regexp"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hypervigil/hypervigil/internal/lab/model"
+)
+
+// TestWhatWasStoppedIsStartedAgain disturbs the cluster in the middle of a restart. Nothing of that may leave a service down.
+func TestWhatWasStoppedIsStartedAgain(t *testing.T) {
+	t.Parallel()
+	b := bare(t)
+	variant := slices.IndexFunc(b.list, func(b base) bool { return b.variant.name == servicesByDefault })
+	hang := Op{Kind: opFault, What: model.SQLHang, VM: "SQL01", Instance: "MSSQLSERVER"}
+	play := func(ops ...Op) (result, string) {
+		var history trace
+		r := b.play(Schedule{Seed: 2, Variant: variant, Ops: append(ops, Op{Kind: opAck, At: 5 * time.Minute})}, &history)
+		return r, history.String()
+	}
+	_, undisturbed := play(hang)
+	for command, started := range map[string]string{
+		`StopService \S+ SQLSERVERAGENT`: "SQLSERVERAGENT",
+		`Terminate`:                      "MSSQLSERVER",
+	} {
+		found := regexp.MustCompile(`(\S+) executed: \w+\.` + command).FindStringSubmatch(undisturbed)
+		if found == nil {
+			t.Fatalf("want %s in\n%s", command, undisturbed)
+		}
+		executed, err := time.ParseDuration(found[1])
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, o := range []Op{
+			{Kind: opMigrate, VM: "SQL01", Node: "HV3"},
+			{Kind: opDrain, Node: "HV1"},
+			{Kind: opSuspend, Node: "HV1"},
+			{Kind: opBlindNode, Node: "HV1"},
+			{Kind: opLock, VM: "SQL01"},
+			{Kind: opQueue, VM: "SQL01"},
+		} {
+			o.At, o.For = executed+time.Millisecond, 4*time.Minute
+			r, told := play(hang, o)
+			want := regexp.MustCompile(`executed: Win32_Service\.StartService hv-lab/SQL01 ` + started + `: 0`)
+			if len(r.violations) > 0 || !want.MatchString(told) {
+				t.Errorf("%s after %s: broken: %v; want %s in\n%s", o.Kind, command, r.violations, want, told)
+			}
+			if o.Kind == opMigrate && regexp.MustCompile(`its host again: not found`).MatchString(told) {
+				t.Errorf("migrate after %s: the history blames the former host:\n%s", command, told)
+			}
+		}
+	}
+}
