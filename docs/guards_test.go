@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"maps"
 	"path/filepath"
 	"regexp"
@@ -374,7 +375,7 @@ func (g guardCode) reasons(function string, found, seen map[string]bool) {
 				}
 				g.reasons(name, found, seen)
 			case *ast.SelectorExpr: // a method that is passed on
-				if x := nameOf(n.X); x == "in" || x == "Input" {
+				if x := types.ExprString(n.X); x == "in" || x == "(*Input)" {
 					g.reasons(n.Sel.Name, found, seen)
 				}
 			}

@@ -424,9 +424,9 @@ func (d *driver) read(e incident.Read) {
 			both.Go(func() { l.Lab = isLab(ctx, s, e.Query.VM.Cluster) })
 		}
 		if e.Purpose == incident.Capture {
-			l.Bundle = s.CaptureDiagnostics(ctx, e.Query)
+			l.Bundle = new(s.CaptureDiagnostics(ctx, e.Query))
 		} else {
-			l.Snapshot = s.Read(ctx, e.Query)
+			l.Snapshot = new(s.Read(ctx, e.Query))
 		}
 		both.Wait()
 		l.At = now()

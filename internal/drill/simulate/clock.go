@@ -2,7 +2,6 @@ package simulate
 
 import (
 	"encoding/json"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,11 +16,28 @@ import (
 // the receiver's own times in the ledger are moved. The judge knows the right ones. No pause may end early then, no limit and no failed action
 // may be forgotten, and no approval may last longer.
 
-// ownTimes are the receiver's own times in the records of incidents, pauses, clusters and the dead-man's switch.
-var ownTimes = regexp.MustCompile(`("(?:at|since|until|started|ended|made|expires|used|brake|next|[a-z]+_(?:at|since))":|^)"(\d{4}-\d\d-\d\dT[^"]+)"`)
+// ownTime matches the JSON members that are the receiver's own times in the records of incidents, pauses, clusters and the dead-man's
+// switch. The last of these is only a time, without a member.
+var ownTime = regexp.MustCompile(`^(at|since|until|started|ended|made|expires|used|brake|next|[a-z]+_(at|since)|)$`)
 
-// foreign are times of other clocks, which stay.
-var foreign = regexp.MustCompile(`^"(starts_at|stopped_at)":$`)
+// ahead moves the receiver's own times in a record. Those of other clocks stay.
+func ahead(record []byte, by time.Duration) json.RawMessage {
+	parts := strings.Split(string(record), `"`)
+	for n, part := range parts {
+		if !strings.HasSuffix(part, "Z") {
+			continue
+		}
+		member := ""
+		if n > 1 {
+			member = parts[n-2]
+		}
+		at, err := time.Parse(time.RFC3339Nano, part)
+		if err == nil && at.Year() >= start.Year() && ownTime.MatchString(member) && member != "starts_at" && member != "stopped_at" {
+			parts[n] = at.Add(by).Format(time.RFC3339Nano)
+		}
+	}
+	return json.RawMessage(strings.Join(parts, `"`))
+}
 
 // setBack sets the clock back in every 61st schedule.
 func (g *generator) setBack(seed uint64) {
@@ -78,14 +94,7 @@ func (w *world) clockSetBack(by time.Duration) {
 		if err != nil {
 			panic("record " + key + " cannot be marshalled: " + err.Error()) // our own type, so this is a bug
 		}
-		w.disk[key] = json.RawMessage(ownTimes.ReplaceAllFunc(b, func(found []byte) []byte {
-			parts := ownTimes.FindSubmatch(found)
-			at, err := time.Parse(time.RFC3339Nano, string(parts[2]))
-			if err != nil || at.Year() < start.Year() || foreign.Match(parts[1]) {
-				return found
-			}
-			return append(append([]byte{}, parts[1]...), at.Add(by).Format(`"`+time.RFC3339Nano+`"`)...)
-		}))
+		w.disk[key] = ahead(b, by)
 	}
 	for n := range w.judge.sent {
 		w.judge.sent[n].ahead += by
@@ -97,13 +106,13 @@ func (w *world) clockSetBack(by time.Duration) {
 // be wrong later. A command that is added to an action has its time.
 func (j *judge) notePlans(i incident.Incident) {
 	for _, a := range i.Actions {
-		key := actionKey(i.ID, a)
+		key := actionID{i.ID, a.Number}
 		if _, known := j.plans[key]; known {
 			continue
 		}
 		j.plans[key] = a.Planned
 		for _, b := range i.Actions {
-			if at, known := j.plans[actionKey(i.ID, b)]; known && b.Number != a.Number && b.Planned.Equal(a.Planned) {
+			if at, known := j.plans[actionID{i.ID, b.Number}]; known && b.Number != a.Number && b.Planned.Equal(a.Planned) {
 				j.plans[key] = at
 			}
 		}
@@ -111,6 +120,10 @@ func (j *judge) notePlans(i incident.Incident) {
 }
 
 // plan is when an action was planned.
-func (j *judge) plan(id string, a incident.Action) time.Time { return j.plans[actionKey(id, a)] }
+func (j *judge) plan(id string, a incident.Action) time.Time { return j.plans[actionID{id, a.Number}] }
 
-func actionKey(id string, a incident.Action) string { return fmt.Sprintf("%s/%d", id, a.Number) }
+// actionID is an action by its incident and its number.
+type actionID struct {
+	incident string
+	number   int
+}

@@ -142,10 +142,10 @@ type judge struct {
 	pauses    map[string]guard.Pause
 	latches   map[party]string // the incident that blocks its recovery
 	sent      []sent
-	keys      map[string]bool      // actions with a command that may have left
-	flying    map[party]int        // commands whose answer the receiver waits for
-	loose     []loose              // commands that may still take effect, whether the receiver waits or not
-	plans     map[string]time.Time // when each action was planned, by incident and number; see plan
+	keys      map[string]bool        // actions with a command that may have left
+	flying    map[party]int          // commands whose answer the receiver waits for
+	loose     []loose                // commands that may still take effect, whether the receiver waits or not
+	plans     map[actionID]time.Time // when each action was planned; see plan
 	judged    map[rungBegun]bool
 	checked   map[string]*snapshot // the newest final check of each incident
 	faults    map[string]int       // by VM: those that the cluster may answer with a failover
@@ -166,7 +166,7 @@ type judge struct {
 func newJudge(w *world) judge {
 	return judge{
 		hands: newHands(), w: w, byPerson: map[*model.Service]time.Time{}, history: map[string][]guard.Ownership{},
-		pauses: map[string]guard.Pause{}, latches: map[party]string{}, plans: map[string]time.Time{},
+		pauses: map[string]guard.Pause{}, latches: map[party]string{}, plans: map[actionID]time.Time{},
 		keys: map[string]bool{}, flying: map[party]int{}, judged: map[rungBegun]bool{}, checked: map[string]*snapshot{},
 		hand: map[string]int{}, shown: map[faultOf]time.Time{}, seenEarly: map[string]span{}, faults: map[string]int{},
 		paused: map[string]time.Time{},
@@ -433,7 +433,7 @@ func (j *judge) looked(e incident.ReadDone, old *incident.State, s *step) {
 		}
 		clean := i.Fault != evidence.Internal || e.Snapshot.Diagnostics.Known() && e.Snapshot.Diagnostics.Value.Clean()
 		if i.Fault == evidence.Resource {
-			clean = calm(&e.Snapshot)
+			clean = calm(e.Snapshot)
 		}
 		if !plan && e.Snapshot.Login.Known() && e.Snapshot.Login.Value.Up && (i.Fault != evidence.Host || e.Snapshot.Host.Known()) && clean {
 			return // no guard was asked

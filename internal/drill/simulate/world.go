@@ -1,7 +1,6 @@
 package simulate
 
 import (
-	"container/heap"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -34,8 +33,7 @@ type world struct {
 	*site.World
 	trace *trace
 
-	queue    queue
-	sequence int
+	queue []happening // the next one is the last
 
 	receiver
 	nature
@@ -72,32 +70,9 @@ type step struct {
 
 // happening is a future event. Those of the receiver's process are dropped when it ends.
 type happening struct {
-	at       time.Time
-	sequence int
-	life     int // 0: of the world
-	do       func()
-}
-
-type queue []*happening
-
-func (q queue) Len() int { return len(q) }
-
-func (q queue) Less(a, b int) bool {
-	if c := q[a].at.Compare(q[b].at); c != 0 {
-		return c < 0
-	}
-	return q[a].sequence < q[b].sequence
-}
-
-func (q queue) Swap(a, b int) { q[a], q[b] = q[b], q[a] }
-func (q *queue) Push(x any)   { *q = append(*q, x.(*happening)) }
-
-func (q *queue) Pop() any {
-	last := len(*q) - 1
-	h := (*q)[last]
-	(*q)[last] = nil
-	*q = (*q)[:last]
-	return h
+	at   time.Time
+	life int // 0: of the world
+	do   func()
 }
 
 // newWorld builds the world of a schedule. With a warm base, its time is epoch; otherwise it is start, without a receiver.
@@ -197,8 +172,11 @@ func (w *world) after(d time.Duration, do func()) { w.later(d, 0, do) }
 func (w *world) soon(d time.Duration, do func()) { w.later(d, w.life, do) }
 
 func (w *world) later(d time.Duration, life int, do func()) {
-	w.sequence++
-	heap.Push(&w.queue, &happening{w.now.Add(d), w.sequence, life, do})
+	at, n := w.now.Add(d), len(w.queue)
+	for n > 0 && !w.queue[n-1].at.After(at) { // of two at the same time, the older one comes first
+		n--
+	}
+	w.queue = slices.Insert(w.queue, n, happening{at, life, do})
 }
 
 // between is a random duration.
@@ -219,8 +197,9 @@ func (w *world) run(until time.Time) {
 		if w.alive && w.poll.Before(next) {
 			next = w.poll
 		}
-		if len(w.queue) > 0 && w.queue[0].at.Before(next) {
-			next = w.queue[0].at
+		last := len(w.queue) - 1
+		if last >= 0 && w.queue[last].at.Before(next) {
+			next = w.queue[last].at
 		}
 		if next.After(w.now) {
 			w.now = next
@@ -232,8 +211,9 @@ func (w *world) run(until time.Time) {
 		case w.alive && !w.wake.IsZero() && !w.wake.After(w.now):
 			w.wake = time.Time{}
 			w.handle(incident.Ticked{At: incident.At(w.now)})
-		case len(w.queue) > 0 && !w.queue[0].at.After(w.now):
-			h := heap.Pop(&w.queue).(*happening)
+		case last >= 0 && !w.queue[last].at.After(w.now):
+			h := w.queue[last]
+			w.queue = w.queue[:last]
 			if h.life == 0 || w.alive && h.life == w.life {
 				h.do()
 			}
@@ -346,7 +326,7 @@ func (w *world) dieWriting(s *step, down time.Duration) {
 // take writes a step's records, and then lets it take effect.
 func (w *world) take(s *step) {
 	if w.is(opLedger, "") && slices.ContainsFunc(s.effects, isRecord) {
-		w.stuck = s
+		w.stuck = new(*s)
 		w.soon(commitRetry, w.retry)
 		return
 	}
@@ -355,7 +335,7 @@ func (w *world) take(s *step) {
 	w.state = s.next
 	w.news = w.news || w.seen != nil && slices.ContainsFunc(s.effects, tells)
 	if w.watch != nil {
-		w.watch(old, s)
+		w.watch(old, new(*s))
 	}
 	w.judge.stepped(&old, s)
 	w.perform(s.effects)
@@ -443,8 +423,9 @@ func (w *world) look(e incident.Read) {
 	shown := answered(e.Query, took)
 	w.soon(shown, func() {
 		w.asked[e.AskID] = w.snapshot(e, asked)
-		done := incident.ReadDone{At: incident.At(asked.Add(took)), Incident: e.Incident, AskID: e.AskID, Snapshot: w.Read(e.Query, asked)}
-		done.Snapshot.Finished = asked.Add(took)
+		snap := w.Read(e.Query, asked)
+		snap.Finished = asked.Add(took)
+		done := incident.ReadDone{At: incident.At(snap.Finished), Incident: e.Incident, AskID: e.AskID, Snapshot: &snap}
 		if e.Identify {
 			done.Lab = w.Lab()
 		}
@@ -509,7 +490,7 @@ func (w *world) capture(e incident.Read) {
 		why := w.Refusal(e.Query.VM.Name, e.Query.Instance)
 		s := evidence.InstanceDiagnostics{Waits: evidence.Reading[[]evidence.Wait]{At: began, Failure: why}}
 		b := evidence.Bundle{Started: began, Finished: w.now, Instances: map[string]evidence.InstanceDiagnostics{e.Query.Instance: s}}
-		w.handle(incident.ReadDone{At: incident.At(w.now), Incident: e.Incident, AskID: e.AskID, Bundle: b})
+		w.handle(incident.ReadDone{At: incident.At(w.now), Incident: e.Incident, AskID: e.AskID, Bundle: &b})
 	})
 }
 

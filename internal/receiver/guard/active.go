@@ -15,7 +15,7 @@ func activeGuard() Guard {
 
 // active is G7. A notification only wakes the receiver up: Alertmanager is asked whether the alert is still active, neither
 // silenced nor inhibited.
-func active(in Input, snap *evidence.Snapshot) Verdict {
+func active(in *Input, snap *evidence.Snapshot) Verdict {
 	a := snap.Alert
 	switch {
 	case !a.Known():

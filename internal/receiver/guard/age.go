@@ -13,7 +13,7 @@ func ageGuard() Guard {
 }
 
 // age is G6. An old alert is never acted on: an Alertmanager that was down delivers hours of them when it returns.
-func age(in Input) Verdict {
+func age(in *Input) Verdict {
 	if in.StartsAt.IsZero() {
 		return refuse("no_start", "the alert has no start time")
 	}

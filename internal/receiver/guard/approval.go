@@ -45,7 +45,7 @@ func approvalGuard() Guard {
 
 // approval is G23. What other guards propose starts only if an operator has approved exactly this plan, recently, and only
 // once. It is asked after them because it judges what they proposed.
-func approval(in Input) Verdict {
+func approval(in *Input) Verdict {
 	var asked []string
 	for _, v := range in.Proposed {
 		if !in.named(v) {
@@ -95,7 +95,7 @@ func approval(in Input) Verdict {
 }
 
 // wanted says why an approval is needed.
-func (in Input) wanted() string {
+func (in *Input) wanted() string {
 	var why []string
 	for _, v := range in.Proposed {
 		if !in.named(v) {
@@ -109,7 +109,7 @@ func (in Input) wanted() string {
 }
 
 // approve is the hint to approve a plan.
-func (in Input) approve(plan string) string {
+func (in *Input) approve(plan string) string {
 	return "run: hypervigilctl approve " + plain.Shell(in.Incident) + " --plan " + plain.Shell(ShortPlan(plan)) + " --token-file FILE"
 }
 
@@ -118,6 +118,6 @@ func ShortPlan(hash string) string { return hash[:min(len(hash), 12)] }
 
 // named reports whether the policy has approved a verdict permanently: a policy of mode act that also names the rung in its
 // rungs accepts the risks of G32 and G36. In any other policy a rung's own mode only says how far the rung may go.
-func (in Input) named(v Verdict) bool {
+func (in *Input) named(v Verdict) bool {
 	return (v.Guard == "G32" || v.Guard == "G36") && in.Policy.Mode == config.Act && in.Policy.Rungs[string(in.Rung)] == config.Act
 }

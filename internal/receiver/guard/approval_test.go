@@ -168,7 +168,7 @@ func TestThePolicyThatNamesTheRungHasAnswered(t *testing.T) {
 		})
 		for _, g := range guard.All() {
 			if g.ID == "G23" {
-				if v := g.Check(in); v.Outcome != tt.want {
+				if v := g.Check(&in); v.Outcome != tt.want {
 					t.Errorf("%s: G23 = %s %s, want %s", name, v.Outcome, v.Reason, tt.want)
 				}
 			}

@@ -23,7 +23,7 @@ func bindingGuard() Guard {
 
 // binding is G33: while the VM was healthy, it was proven that its clustered role, its names and addresses all lead to the
 // same VM, and the guest still identifies itself the same way.
-func binding(in Input) Verdict {
+func binding(in *Input) Verdict {
 	if in.Identity.At.IsZero() {
 		return refuse("unproven", "the VM was never verified, so its names and addresses could belong to different machines")
 	}
@@ -66,7 +66,7 @@ const reasonRenamed = "configuration_changed"
 
 // renamed refuses if the configured names are not the proven ones: they may belong to another machine. The second result is
 // false if they are the same.
-func (in Input) renamed() (Verdict, bool) {
+func (in *Input) renamed() (Verdict, bool) {
 	proven := in.Identity.Binding.Names
 	if proven.Equal(in.Names) {
 		return Verdict{}, false

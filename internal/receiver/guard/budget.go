@@ -11,7 +11,7 @@ import (
 func budgetGuard() Guard {
 	return Guard{
 		ID: "G15", Name: "action limits", Check: budget, ByHand: replaced,
-		Needs: Input.budgetNeeds,
+		Needs: (*Input).budgetNeeds,
 		Hint:  "find out why recovery keeps failing, then run the proposed commands yourself",
 		Means: map[string]Meaning{"failovers_unseen": OfReceiver},
 		Problems: map[string]string{
@@ -20,14 +20,14 @@ func budgetGuard() Guard {
 	}
 }
 
-func (in Input) budgetNeeds() []evidence.Field {
+func (in *Input) budgetNeeds() []evidence.Field {
 	list := add(nil, in.Rung.Acts(config.OnNode), evidence.FieldViews, evidence.FieldHost)
 	return add(list, in.Rung.Kind() == config.OnService && in.class().Server == ServerEnded, evidence.FieldEvents)
 }
 
 // budget is G15. It counts the rungs that were started on the VM, including those of this incident, whether they succeeded or
 // not. A move does not reset the count.
-func budget(in Input) Verdict {
+func budget(in *Input) Verdict {
 	l := in.Policy.Limits
 	type limit struct {
 		name   string
@@ -73,7 +73,7 @@ func budget(in Input) Verdict {
 }
 
 // begun is when a rung was started. If that is unknown, it counts as started now.
-func (in Input) begun(p Attempt) time.Time {
+func (in *Input) begun(p Attempt) time.Time {
 	if p.Started.IsZero() {
 		return in.Now
 	}

@@ -35,7 +35,7 @@ func replicaBusy(state uint16) bool {
 func busyGuard() Guard {
 	return Guard{
 		ID: "G35", Name: "work in progress", For: ForSQLServer, Check: read(busy), ByHand: read(busyByHand),
-		Needs: Input.busyNeeds,
+		Needs: (*Input).busyNeeds,
 		Hint:  "wait until this has finished, or cancel it; Hypervigil then continues",
 		// What Hyper-V and the cluster do with the VM ends soon.
 		Means: map[string]Meaning{"": Work | NoEnd, "operation": Work, "job": Work, "replica": Work, "recovery": Work, reasonUnreadable: Work},
@@ -48,7 +48,7 @@ func busyGuard() Guard {
 	}
 }
 
-func (in Input) busyNeeds() []evidence.Field {
+func (in *Input) busyNeeds() []evidence.Field {
 	list := add(nil, in.Rung.Kind() != config.OnService, evidence.FieldActivity, evidence.FieldHost)
 	list = add(list, in.kills(), evidence.FieldDumps, evidence.FieldHost, evidence.FieldService, evidence.FieldProcess)
 	return add(list, in.usesHealthReport(), evidence.FieldDiagnostics)
@@ -56,7 +56,7 @@ func (in Input) busyNeeds() []evidence.Field {
 
 // busy is G35: do not interrupt work on the VM or in SQL Server. All of it ends by itself. If it takes longer than a hold may
 // last, an operator is called.
-func busy(in Input, snap *evidence.Snapshot) Verdict {
+func busy(in *Input, snap *evidence.Snapshot) Verdict {
 	said, kills := []Verdict{pass("%s interrupts no work", in.Rung)}, in.kills()
 	if in.Rung.Kind() != config.OnService {
 		said = []Verdict{in.handled(snap, kills)}
@@ -73,7 +73,7 @@ func busy(in Input, snap *evidence.Snapshot) Verdict {
 // busyByHand is G35 for an action by hand. An operator may interrupt a backup, a restore or a recovery, or slow it down by a
 // move, after confirming it. Nobody interrupts a dump, or what Hyper-V does with the VM. But a guest that has hung cannot say
 // whether it writes a dump, and must be confirmed as well.
-func busyByHand(in Input, snap *evidence.Snapshot) Verdict {
+func busyByHand(in *Input, snap *evidence.Snapshot) Verdict {
 	var said []Verdict
 	if in.kills() {
 		dump := in.dumping(snap)
@@ -101,12 +101,12 @@ func busyByHand(in Input, snap *evidence.Snapshot) Verdict {
 }
 
 // ended reports whether the process of the incident's own instance has ended, so that nothing in it can be interrupted.
-func (in Input) ended(instance string, snap *evidence.Snapshot) bool {
+func (in *Input) ended(instance string, snap *evidence.Snapshot) bool {
 	return instance == in.Subject.Instance && ProcessDead(snap)
 }
 
 // healthy checks that Hyper-V runs the VM and reports it as healthy.
-func (in Input) healthy(snap *evidence.Snapshot) Verdict {
+func (in *Input) healthy(snap *evidence.Snapshot) Verdict {
 	switch h := snap.Host; {
 	case !h.Known():
 		return hold(reasonUnreadable, in.retrySoon(), "cannot read the state of the VM from its host: %s", h.Why())
@@ -119,7 +119,7 @@ func (in Input) healthy(snap *evidence.Snapshot) Verdict {
 }
 
 // atWork looks for a backup, restore or recovery that the rung would interrupt. A dead process has none.
-func (in Input) atWork(snap *evidence.Snapshot) Verdict {
+func (in *Input) atWork(snap *evidence.Snapshot) Verdict {
 	said := []Verdict{pass("no backup, restore or recovery is running")}
 	for _, instance := range in.endangered() {
 		if !in.ended(instance, snap) {
@@ -130,7 +130,7 @@ func (in Input) atWork(snap *evidence.Snapshot) Verdict {
 }
 
 // copying looks for a backup or restore in a VM that is about to be moved. The move interrupts neither, but slows both down.
-func (in Input) copying(snap *evidence.Snapshot) Verdict {
+func (in *Input) copying(snap *evidence.Snapshot) Verdict {
 	said := []Verdict{pass("no backup or restore is running")}
 	for _, instance := range in.endangered() {
 		if v := in.workOf(instance, snap); v.Reason != "recovery" {
@@ -141,7 +141,7 @@ func (in Input) copying(snap *evidence.Snapshot) Verdict {
 }
 
 // workOf is atWork for one instance.
-func (in Input) workOf(instance string, snap *evidence.Snapshot) Verdict {
+func (in *Input) workOf(instance string, snap *evidence.Snapshot) Verdict {
 	until, before := in.workUntil()
 	w := in.VMStats.Work[instance]
 	// What it was doing when it failed counts until newer information arrives, however old that is.
@@ -173,7 +173,7 @@ func (in Input) workOf(instance string, snap *evidence.Snapshot) Verdict {
 
 // before reports whether a reading is older than the process of the incident's own instance. It then describes an earlier
 // process, whose open work this one may still be recovering.
-func (in Input) before(at time.Time, instance string, r *evidence.Snapshot) bool {
+func (in *Input) before(at time.Time, instance string, r *evidence.Snapshot) bool {
 	return instance == in.Subject.Instance && r.Process.Known() && r.Process.Value.ID != 0 && at.Before(r.Process.Value.Created)
 }
 
@@ -184,7 +184,7 @@ func ProcessDead(r *evidence.Snapshot) bool {
 }
 
 // dumping waits while SQL Server writes a dump, because the dump shows why it hangs. A dead guest writes none.
-func (in Input) dumping(snap *evidence.Snapshot) Verdict {
+func (in *Input) dumping(snap *evidence.Snapshot) Verdict {
 	if in.class().GuestDead {
 		return pass("the guest writes no dump: its processors and disks are idle")
 	}
@@ -207,7 +207,7 @@ func (in Input) dumping(snap *evidence.Snapshot) Verdict {
 }
 
 // stuck reports whether a SqlDumper.exe uses no processor and writes nothing. The dump of a SQL Server with much memory takes long.
-func (in Input) stuck(p cluster.Process) bool {
+func (in *Input) stuck(p cluster.Process) bool {
 	newest := in.Snapshots[len(in.Snapshots)-1].Started
 	same := func(was cluster.Process) bool {
 		return was.ID == p.ID && was.Created.Equal(p.Created) && was.Done == p.Done
@@ -219,7 +219,7 @@ func (in Input) stuck(p cluster.Process) bool {
 
 // handled checks that neither Hyper-V nor the cluster is working on the VM. If the host does not answer, only a rung that
 // ends nothing may go on, and only for a lost host: a lost host works on nothing.
-func (in Input) handled(snap *evidence.Snapshot, kills bool) Verdict {
+func (in *Input) handled(snap *evidence.Snapshot, kills bool) Verdict {
 	lost := !kills && in.class().NodeLost
 	switch h := snap.Host; {
 	case !h.Known() && !lost:
@@ -265,7 +265,7 @@ func operation(status uint16) string {
 const beforeAlert = "before the alert began"
 
 // workUntil is the latest time at which SQL Server may have begun work that nobody has seen, and how to say that. A healthy one keeps working.
-func (in Input) workUntil() (at time.Time, words string) {
+func (in *Input) workUntil() (at time.Time, words string) {
 	switch works := in.class().works; {
 	case in.Subject.Fault == evidence.Planned, works == nil && in.began().Equal(in.Now): // a readiness check has no alert
 		return in.Now, "ago"

@@ -32,10 +32,10 @@ type Confirmation struct {
 }
 
 // replaced is the ByHand of a guard if the operator's decision replaces all of it.
-func replaced(Input) Verdict { return pass("an operator decided this, so the check does not apply") }
+func replaced(*Input) Verdict { return pass("an operator decided this, so the check does not apply") }
 
 // unlessConfirmed passes only if the operator has confirmed what the action interrupts.
-func (in Input) unlessConfirmed(reason, key, format string, args ...any) Verdict {
+func (in *Input) unlessConfirmed(reason, key, format string, args ...any) Verdict {
 	text := fmt.Sprintf(format, args...)
 	if slices.ContainsFunc(in.ByHand.Confirmed, func(c string) bool { return strings.EqualFold(c, key) }) {
 		return pass("%s; %s has confirmed this", text, in.ByHand.By)
@@ -88,7 +88,7 @@ func (v Verdict) Override() (command, rest string) {
 }
 
 // despite is the hint for a wait that does not apply to an action by hand.
-func (in Input) despite() string {
+func (in *Input) despite() string {
 	if in.Incident == "" {
 		return "wait; this ends by itself" // a dry run
 	}

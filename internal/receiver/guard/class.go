@@ -60,19 +60,19 @@ type FaultClass struct {
 	// needs are the readings that confirm the fault, in addition to those for every class.
 	needs []evidence.Field
 	// confirm is G8 for this class.
-	confirm func(Input, *evidence.Snapshot) Verdict
+	confirm func(*Input, *evidence.Snapshot) Verdict
 	// waited reports whether a reading shows the fault until its end, because it waited in vain for an answer; nil if none does.
 	waited func(*evidence.Snapshot) bool
 	// least is the shortest time from the accepted alert to a command, and which guard requires it (LeastAge).
 	least func(*config.Policy, cluster.Info) (time.Duration, string)
 	// gone says right before a command whether the fault is over, if a login does not prove it (G9). The second result is false if it remains.
-	gone func(Input, *evidence.Snapshot) (Verdict, bool)
+	gone func(*Input, *evidence.Snapshot) (Verdict, bool)
 	// works is until when SQL Server may have begun new work, and how to say that; nil if it began none after the alert.
-	works func(Input) (at time.Time, words string)
+	works func(*Input) (at time.Time, words string)
 	// off says why a policy has no action against the fault, if its ladder is not the reason; nil if there is no other.
 	off func(*config.Policy) string
 	// again reports whether a reading shows the fault after our commands (Returned); known is false if that could not be read.
-	again func(Input, *evidence.Snapshot) (again, known bool)
+	again func(*Input, *evidence.Snapshot) (again, known bool)
 }
 
 // Server is what a fault does to the process of its subject.
@@ -126,7 +126,7 @@ func ClassOf(f evidence.Fault) (*FaultClass, bool) {
 }
 
 // class is the fault class of the input.
-func (in Input) class() *FaultClass {
+func (in *Input) class() *FaultClass {
 	c, _ := ClassOf(in.Subject.Fault)
 	return c
 }
@@ -154,7 +154,7 @@ func heartbeat(info cluster.Info) time.Duration {
 }
 
 // reportOnly, neverActs and neverAgain belong to the classes on which Hypervigil never acts.
-func reportOnly(in Input, _ *evidence.Snapshot) Verdict {
+func reportOnly(in *Input, _ *evidence.Snapshot) Verdict {
 	return refuse(reasonReportsOnly, "Hypervigil has no recovery action for a %s fault", in.Subject.Fault)
 }
 
@@ -162,4 +162,4 @@ func neverActs(*config.Policy, cluster.Info) (time.Duration, string) {
 	return never, "this fault is only reported"
 }
 
-func neverAgain(Input, *evidence.Snapshot) (again, known bool) { return false, true }
+func neverAgain(*Input, *evidence.Snapshot) (again, known bool) { return false, true }

@@ -17,7 +17,7 @@ func guestClass() FaultClass {
 		Fault: evidence.Guest, Symptom: "guest OS down", Title: "The guest OS of %s does not respond", Past: "The guest OS of %s did not respond",
 		Fails: "the guest OS fails", Brief: "guest OS does not respond", Alert: "SQLServerGuestDown",
 		Usual: 7 * time.Minute, LoginDisproves: true, Silent: true, GuestDead: true, Idle: GuestSpan, Early: true,
-		confirm: func(in Input, _ *evidence.Snapshot) Verdict {
+		confirm: func(in *Input, _ *evidence.Snapshot) Verdict {
 			v := in.agreed(silentSnapshots, GuestSpan, guestWaited, in.guestDead)
 			if v.Outcome != Pass {
 				return v
@@ -29,14 +29,14 @@ func guestClass() FaultClass {
 		least: func(_ *config.Policy, info cluster.Info) (time.Duration, string) {
 			return max(GuestSpan, heartbeat(info)+lossMargin), silentWhy
 		},
-		again: func(_ Input, r *evidence.Snapshot) (again, known bool) {
+		again: func(_ *Input, r *evidence.Snapshot) (again, known bool) {
 			return r.Host.Value.State == cluster.VMRunning && r.Host.Value.Heartbeat == cluster.HeartbeatLostCommunication, r.Host.Known()
 		},
 	}
 }
 
 // guestDead confirms that the operating system is dead: no heartbeat, idle virtual processors, and the guest does not answer.
-func (in Input) guestDead(r *evidence.Snapshot) Verdict {
+func (in *Input) guestDead(r *evidence.Snapshot) Verdict {
 	if !r.Host.Known() {
 		return in.unreadable("cannot read the state of the VM from its host: " + r.Host.Why())
 	}
@@ -65,7 +65,7 @@ func (in Input) guestDead(r *evidence.Snapshot) Verdict {
 // still checks that the guest neither read nor wrote its disks for the time of the class. A guest that writes a dump, checks
 // its disks or installs an update looks dead in every other way. The counters are read in the background because a host may
 // take seconds for them, so that the newest reading may be as old as that time.
-func (in Input) still(dead Verdict) Verdict {
+func (in *Input) still(dead Verdict) Verdict {
 	d := in.VMStats.Disks
 	if !d.Known() {
 		return in.unreadable("cannot read whether the guest still uses its disks: " + d.Why())

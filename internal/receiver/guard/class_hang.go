@@ -15,13 +15,13 @@ func hangClass() FaultClass {
 		Fault: evidence.Hang, Symptom: "accepts no logins", Title: "%s does not accept logins", Past: "%s did not accept logins", Fails: "%s hangs",
 		Brief: "no login succeeds", Alert: "SQLServerHung",
 		Usual: 2 * time.Minute, LoginDisproves: true, Server: ServerRuns, Hangs: true, Timeout: 3 * time.Second,
-		needs: []evidence.Field{evidence.FieldDiagnostics}, confirm: Input.confirmHang,
+		needs: []evidence.Field{evidence.FieldDiagnostics}, confirm: (*Input).confirmHang,
 		waited:  loginWaited,
 		Observe: func(p *config.Policy) time.Duration { return max(p.HealthCheckTimeout, minHang) },
 		least: func(p *config.Policy, _ cluster.Info) (time.Duration, string) {
 			return max(p.HealthCheckTimeout, minHang), "G8: no login for the policy's health_check_timeout"
 		},
-		works: func(in Input) (at time.Time, words string) { // it may still serve those who are connected, until it stops reporting
+		works: func(in *Input) (at time.Time, words string) { // it may still serve those who are connected, until it stops reporting
 			snap, ok := in.last()
 			switch d := snap.Diagnostics.Value; {
 			case !ok || !d.Silent:
@@ -31,7 +31,7 @@ func hangClass() FaultClass {
 			}
 			return in.began(), beforeAlert
 		},
-		again: func(in Input, r *evidence.Snapshot) (again, known bool) {
+		again: func(in *Input, r *evidence.Snapshot) (again, known bool) {
 			if died, known := in.died(r); died || !known {
 				return died, known
 			}
@@ -44,7 +44,7 @@ func hangClass() FaultClass {
 func loginWaited(r *evidence.Snapshot) bool { return Hangs(r.Login) }
 
 // confirmHang requires that nobody can log in for the time of the policy, and that SQL Server no longer reports its health.
-func (in Input) confirmHang(snap *evidence.Snapshot) Verdict {
+func (in *Input) confirmHang(snap *evidence.Snapshot) Verdict {
 	v := in.agreed(silentSnapshots, in.hangTime(), loginWaited, in.hung)
 	if v.Outcome != Pass {
 		return v
@@ -63,7 +63,7 @@ func (in Input) confirmHang(snap *evidence.Snapshot) Verdict {
 }
 
 // hangTime is how long SQL Server must accept no login to count as hung.
-func (in Input) hangTime() time.Duration { return max(in.Policy.HealthCheckTimeout, minHang) }
+func (in *Input) hangTime() time.Duration { return max(in.Policy.HealthCheckTimeout, minHang) }
 
 // minHang is the shortest time without a login that counts as a hang, whatever the policy says.
 const minHang = 15 * time.Second
@@ -97,7 +97,7 @@ func stillServing(d evidence.Reading[evidence.Diagnostics], asked time.Time) (Ve
 
 // hung confirms that SQL Server hangs: nobody can log in although the service is running, and it is neither starting nor
 // recovering.
-func (in Input) hung(r *evidence.Snapshot) Verdict {
+func (in *Input) hung(r *evidence.Snapshot) Verdict {
 	switch {
 	case !r.Login.Known():
 		return in.unreadable("cannot try a login to SQL Server: " + r.Login.Why())
@@ -143,7 +143,7 @@ func Hung(r *evidence.Snapshot) bool {
 }
 
 // runs checks that the service is running and that its process is old enough to have finished starting.
-func (in Input) runs(r *evidence.Snapshot, otherwise string) Verdict {
+func (in *Input) runs(r *evidence.Snapshot, otherwise string) Verdict {
 	switch {
 	case !r.Service.Known():
 		return in.unreadable("cannot read the state of " + in.Service + ": " + r.Service.Why())

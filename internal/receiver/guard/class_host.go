@@ -16,13 +16,13 @@ func hostClass() FaultClass {
 		Silent: true, NodeLost: true,
 		Usual: 7 * time.Minute, // its SQL Server may already accept logins elsewhere, which disproves nothing
 		needs: []evidence.Field{evidence.FieldViews},
-		confirm: func(in Input, _ *evidence.Snapshot) Verdict {
+		confirm: func(in *Input, _ *evidence.Snapshot) Verdict {
 			return in.agreed(proofOfLifeSnapshots, proofOfLifeSpan, nil, in.hostDown)
 		},
 		least: func(_ *config.Policy, info cluster.Info) (time.Duration, string) {
 			return max(hostWait, heartbeat(info)+info.ResiliencyDefaultPeriod+hostMargin), "G12: the cluster recovers a lost host first"
 		},
-		again: func(in Input, r *evidence.Snapshot) (again, known bool) {
+		again: func(in *Input, r *evidence.Snapshot) (again, known bool) {
 			g, _, known := r.Group(in.Group)
 			return g.State == cluster.GroupFailed || known && g.State == cluster.GroupOffline && g.PersistentState, known
 		},
@@ -32,7 +32,7 @@ func hostClass() FaultClass {
 // hostDown confirms a lost host: the one that owned the group before the alert does not answer, and every other node that
 // does reports it as down. Who owns the group now is checked by G19: a cluster gives the groups of a lost host to the
 // remaining nodes, whether these can start them or not.
-func (in Input) hostDown(r *evidence.Snapshot) Verdict {
+func (in *Input) hostDown(r *evidence.Snapshot) Verdict {
 	host, _ := in.ownerBefore()
 	if host == "" {
 		return in.unreadable("it is unknown which host ran clustered role " + in.Group + " before the alert")

@@ -15,7 +15,7 @@ func internalClass() FaultClass {
 		Fails: "%s reports an internal error", Brief: "SQL Server reports an internal error", Alert: "SQLServerInternalError", Paged: true,
 		Server: ServerRuns, Timeout: 2 * time.Second, Over: noError,
 		needs: []evidence.Field{evidence.FieldDiagnostics},
-		confirm: func(in Input, snap *evidence.Snapshot) Verdict {
+		confirm: func(in *Input, snap *evidence.Snapshot) Verdict {
 			if in.Policy.InternalLevel == 0 {
 				return refuse(reasonReportsOnly, "the policy allows no action against internal errors").
 					withHint("to allow one, set internal_level in the policy")
@@ -28,21 +28,21 @@ func internalClass() FaultClass {
 			}
 			return never, "internal_level of the policy is 0, so this fault is only reported"
 		},
-		works: func(in Input) (at time.Time, words string) { return in.Now, "ago" }, // it keeps working
+		works: func(in *Input) (at time.Time, words string) { return in.Now, "ago" }, // it keeps working
 		off: func(p *config.Policy) string {
 			if p.InternalLevel == 0 {
 				return "its internal_level is 0"
 			}
 			return ""
 		},
-		gone: func(in Input, snap *evidence.Snapshot) (Verdict, bool) {
+		gone: func(in *Input, snap *evidence.Snapshot) (Verdict, bool) {
 			if d := snap.Diagnostics; !d.Known() {
 				return hold(reasonUnreadable, in.retrySoon(), "cannot read the health report of SQL Server again: %s", d.Words()), true
 			}
 			_, sick := snap.Diagnostics.Value.Within(in.Policy.InternalLevel)
 			return refuse("clean", "SQL Server no longer reports an error"), !sick
 		},
-		again: func(in Input, r *evidence.Snapshot) (again, known bool) {
+		again: func(in *Input, r *evidence.Snapshot) (again, known bool) {
 			if died, known := in.died(r); died || !known {
 				return died, known
 			}
@@ -71,7 +71,7 @@ const ErrorSets = 3
 // internalError confirms an internal error: SQL Server itself reports a component in error, on the receiver's own connection,
 // three times in a row, and the component's level is within the policy's. A login does not disprove it, because such a SQL
 // Server still accepts logins; a clean report does. What another process of SQL Server reported counts for nothing.
-func (in Input) internalError(r *evidence.Snapshot) Verdict {
+func (in *Input) internalError(r *evidence.Snapshot) Verdict {
 	if v := in.runs(r, "this is not an internal error"); v.Outcome != Pass {
 		return v
 	}

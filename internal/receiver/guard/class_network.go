@@ -19,7 +19,7 @@ func networkClass() FaultClass {
 		Fails: "the VM loses its network", Brief: "no network connection", Alert: "SQLServerCutOff",
 		Usual: 7 * time.Minute, LoginDisproves: true, Silent: true,
 		needs: []evidence.Field{evidence.FieldUplinks},
-		confirm: func(in Input, _ *evidence.Snapshot) Verdict {
+		confirm: func(in *Input, _ *evidence.Snapshot) Verdict {
 			return in.agreed(silentSnapshots, networkSpan, guestWaited, in.cutOff)
 		},
 		waited:  guestWaited,
@@ -27,7 +27,7 @@ func networkClass() FaultClass {
 		least: func(_ *config.Policy, info cluster.Info) (time.Duration, string) {
 			return max(networkSpan, heartbeat(info)+lossMargin), silentWhy
 		},
-		again: func(_ Input, r *evidence.Snapshot) (again, known bool) {
+		again: func(_ *Input, r *evidence.Snapshot) (again, known bool) {
 			cut := r.Login.Value.Reason == dial.TCPTimeout && !r.Service.Known()
 			return r.Host.Value.State == cluster.VMRunning && r.Host.Value.Heartbeat == cluster.HeartbeatOK && cut, r.Host.Known() && r.Login.Known()
 		},
@@ -36,7 +36,7 @@ func networkClass() FaultClass {
 
 // cutOff confirms a network fault of the host: the guest is healthy according to the host, but unreachable, and the host's
 // own uplink is down.
-func (in Input) cutOff(r *evidence.Snapshot) Verdict {
+func (in *Input) cutOff(r *evidence.Snapshot) Verdict {
 	switch {
 	case !r.Host.Known():
 		return in.unreadable("cannot read the state of the VM from its host: " + r.Host.Why())

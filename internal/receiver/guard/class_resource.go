@@ -47,9 +47,9 @@ func resourceClass() FaultClass {
 		Past: "%s had too little CPU time or memory", Fails: "CPU or memory run out",
 		Shared: SharedByNode, Several: "%[1]s on node %[3]s have too little CPU time or memory",
 		Brief: "too little CPU time or memory", Alert: "SQLServerStarved", Paged: true,
-		Starved: true, Timeout: 8 * time.Second, Over: relief, gone: Input.relieved,
+		Starved: true, Timeout: 8 * time.Second, Over: relief, gone: (*Input).relieved,
 		needs:   []evidence.Field{evidence.FieldDiagnostics, evidence.FieldLoads},
-		confirm: func(in Input, _ *evidence.Snapshot) Verdict { return in.starved() },
+		confirm: func(in *Input, _ *evidence.Snapshot) Verdict { return in.starved() },
 		Observe: func(*config.Policy) time.Duration { return resourceSpan * silentSnapshots / (silentSnapshots - 1) },
 		least: func(_ *config.Policy, info cluster.Info) (time.Duration, string) {
 			if info.AutoBalancerMode >= balancesAlways {
@@ -57,7 +57,7 @@ func resourceClass() FaultClass {
 			}
 			return resourceSpan, "G8: three readings over the time for this fault"
 		},
-		again: func(in Input, r *evidence.Snapshot) (again, known bool) { return shown(in.pressed(r)) },
+		again: func(in *Input, r *evidence.Snapshot) (again, known bool) { return shown(in.pressed(r)) },
 	}
 }
 
@@ -70,7 +70,7 @@ func (v Verdict) beyond() bool { return v.Guard == "G8" && v.Reason == reasonGue
 
 // starved is G8 for the class resource. In three samples in a row the host or the VM had no processor time or memory left,
 // and SQL Server suffered from it. SQL Server still serves, so that a login disproves nothing; the end of the pressure does.
-func (in Input) starved() Verdict {
+func (in *Input) starved() Verdict {
 	v := in.agreed(silentSnapshots, resourceSpan, nil, in.pressed)
 	if v.Outcome != Pass {
 		return v
@@ -83,7 +83,7 @@ func (in Input) starved() Verdict {
 }
 
 // pressed confirms that the host or the VM itself has nothing left, and that SQL Server suffers from it.
-func (in Input) pressed(r *evidence.Snapshot) Verdict {
+func (in *Input) pressed(r *evidence.Snapshot) Verdict {
 	p := PressureOf(r)
 	switch {
 	case p.Unread != "":
@@ -103,7 +103,7 @@ func (in Input) pressed(r *evidence.Snapshot) Verdict {
 }
 
 // hostPressed is pressed, but only if it is the host that has nothing left.
-func (in Input) hostPressed(r *evidence.Snapshot) Verdict {
+func (in *Input) hostPressed(r *evidence.Snapshot) Verdict {
 	v := in.pressed(r)
 	if v.Outcome == Pass && PressureOf(r).Host == "" {
 		return hold(reasonGuestStarved, in.retrySoon(), "%s", v.Detail)
@@ -215,7 +215,7 @@ const managed = "SCVMM "
 // balancer is G11 for a VM that lacks resources. A cluster that balances its load every half hour moves VMs away from a busy
 // host itself and goes first. Its level (AutoBalancerLevel) does not matter: even the least aggressive one acts at a lower
 // load than this class.
-func (in Input) balancer() Verdict {
+func (in *Input) balancer() Verdict {
 	mode, level := in.Info.AutoBalancerMode, in.Info.AutoBalancerLevel
 	switch {
 	case level == 0: // no such level: it was not read, or this version of Windows has none
@@ -240,7 +240,7 @@ func (in Input) balancer() Verdict {
 
 // expected is how busy a node would be with the VM on it, judged by what the VM uses now. It may want more; how much is
 // unknown. ok is false if something was not read, and why says what.
-func (in Input) expected(node string, r *evidence.Snapshot) (busy float64, why string, ok bool) {
+func (in *Input) expected(node string, r *evidence.Snapshot) (busy float64, why string, ok bool) {
 	vm, load := r.Host, r.Loads[node]
 	switch {
 	case !load.Known():
@@ -252,7 +252,7 @@ func (in Input) expected(node string, r *evidence.Snapshot) (busy float64, why s
 }
 
 // loaded says why a node is too busy for the VM; the reason is empty if it is not.
-func (in Input) loaded(node string, r *evidence.Snapshot) (reason, detail string) {
+func (in *Input) loaded(node string, r *evidence.Snapshot) (reason, detail string) {
 	busy, why, ok := in.expected(node, r)
 	switch load := r.Loads[node].Value; {
 	case !ok:
@@ -266,7 +266,7 @@ func (in Input) loaded(node string, r *evidence.Snapshot) (reason, detail string
 }
 
 // busier orders nodes for a VM that lacks resources: the least busy first, unknown ones last.
-func (in Input) busier(a, b string, r *evidence.Snapshot) int {
+func (in *Input) busier(a, b string, r *evidence.Snapshot) int {
 	const unknown = 1000
 	left := func(node string) int {
 		if busy, _, ok := in.expected(node, r); ok {
@@ -292,7 +292,7 @@ func cmdWords(c remedy.Command) string {
 
 // relieved says right before the move whether SQL Server still lacks resources. The second result is false if it does. The
 // load of the host is not read again: its counters may take longer than this reading may be old.
-func (in Input) relieved(snap *evidence.Snapshot) (Verdict, bool) {
+func (in *Input) relieved(snap *evidence.Snapshot) (Verdict, bool) {
 	switch s := SufferingOf(snap); {
 	case s.How != "":
 		return Verdict{}, false

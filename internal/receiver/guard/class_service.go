@@ -14,20 +14,20 @@ func serviceClass() FaultClass {
 		Fault: evidence.Service, Symptom: "down", Title: "%s is down", Past: "%s was down", Fails: "%s crashes",
 		Brief: "SQL Server does not run", Alert: "SQLServerDown",
 		Usual: 2 * time.Minute, LoginDisproves: true, Server: ServerEnded, Early: true, Unsure: true,
-		confirm: func(in Input, _ *evidence.Snapshot) Verdict {
+		confirm: func(in *Input, _ *evidence.Snapshot) Verdict {
 			return in.agreed(proofOfLifeSnapshots, proofOfLifeSpan, nil, in.serviceDead)
 		},
 		least: func(*config.Policy, cluster.Info) (time.Duration, string) {
 			return proofOfLifeSpan, "G8: two readings a second apart"
 		},
-		again: Input.died,
+		again: (*Input).died,
 	}
 }
 
 // serviceDead confirms that SQL Server has stopped: its port refuses connections, and according to the guest the service is
 // stopped or its process has ended. With Windows Firewall as installed a closed port does not answer at all: stealth mode
 // drops the reset (learn.microsoft.com, "Stealth Mode in Windows Firewall with Advanced Security").
-func (in Input) serviceDead(r *evidence.Snapshot) Verdict {
+func (in *Input) serviceDead(r *evidence.Snapshot) Verdict {
 	port := "refuses connections"
 	if r.Login.Value.Reason == dial.TCPTimeout {
 		port = "does not answer"
@@ -55,7 +55,7 @@ func (in Input) serviceDead(r *evidence.Snapshot) Verdict {
 // Class is the fault class that the newest snapshot shows for an alert that is unsure. A port also refuses if SQL Server hangs and has no room
 // for more connections: then its process is alive.
 // If that is not certain, the class stays as it was.
-func Class(in Input) evidence.Fault {
+func Class(in *Input) evidence.Fault {
 	r, ok := in.last()
 	switch {
 	case !ok:
@@ -70,9 +70,10 @@ func Class(in Input) evidence.Fault {
 }
 
 // died reports whether SQL Server is down and nobody stopped it.
-func (in Input) died(r *evidence.Snapshot) (died, known bool) {
+func (in *Input) died(r *evidence.Snapshot) (died, known bool) {
 	policy := *in.Policy
 	policy.CleanStop.HealAfter = 0 // a stop that the policy heals after a time is still an administrator's
-	in.Policy = &policy
-	return shown(in.serviceDead(r), deliberate(in))
+	strict := *in
+	strict.Policy = &policy
+	return shown(in.serviceDead(r), deliberate(&strict))
 }

@@ -13,20 +13,20 @@ func windowsServiceClass() FaultClass {
 		Fault: evidence.WindowsService, Symptom: "down", Title: "%s is down", Past: "%s was down", Fails: "%s crashes",
 		Brief: "the service does not run", Alert: "WindowsServiceDown",
 		Usual: 2 * time.Minute, LoginDisproves: true, Server: ServerEnded, Unsure: true,
-		confirm: func(in Input, _ *evidence.Snapshot) Verdict {
+		confirm: func(in *Input, _ *evidence.Snapshot) Verdict {
 			return in.agreed(proofOfLifeSnapshots, proofOfLifeSpan, nil, in.serviceStopped)
 		},
 		least: func(*config.Policy, cluster.Info) (time.Duration, string) {
 			return proofOfLifeSpan, "G8: two readings a second apart"
 		},
-		again: func(in Input, r *evidence.Snapshot) (again, known bool) {
+		again: func(in *Input, r *evidence.Snapshot) (again, known bool) {
 			return shown(in.serviceStopped(r), deliberate(in))
 		},
 	}
 }
 
 // serviceStopped confirms that a service other than SQL Server has stopped. The guest alone shows that, because not every service has a check.
-func (in Input) serviceStopped(r *evidence.Snapshot) Verdict {
+func (in *Input) serviceStopped(r *evidence.Snapshot) Verdict {
 	switch s := r.Service; {
 	case !s.Known():
 		return in.unreadable("cannot read the state of " + in.Service + ": " + s.Why())
@@ -39,7 +39,7 @@ func (in Input) serviceStopped(r *evidence.Snapshot) Verdict {
 }
 
 // classOfService is Class for a service other than SQL Server. An alert of another exporter does not say whether it has stopped or hangs.
-func (in Input) classOfService(r *evidence.Snapshot) evidence.Fault {
+func (in *Input) classOfService(r *evidence.Snapshot) evidence.Fault {
 	switch {
 	case in.serviceStopped(r).Outcome == Pass:
 		return evidence.WindowsService

@@ -15,12 +15,12 @@ func windowsServiceHangClass() FaultClass {
 		Fault: evidence.WindowsServiceHang, Symptom: "does not work", Title: "%s does not work", Past: "%s did not work", Fails: "%s hangs",
 		Brief: "the service runs, but its check fails", Alert: "WindowsServiceHung",
 		Usual: 2 * time.Minute, LoginDisproves: true, Server: ServerRuns, Hangs: true, Unsure: true, Timeout: 3 * time.Second,
-		confirm: Input.confirmServiceHang, waited: loginWaited,
+		confirm: (*Input).confirmServiceHang, waited: loginWaited,
 		Observe: func(p *config.Policy) time.Duration { return max(p.HealthCheckTimeout, minHang) },
 		least: func(p *config.Policy, _ cluster.Info) (time.Duration, string) {
 			return max(p.HealthCheckTimeout, minHang), "G8: the check fails for the policy's health_check_timeout"
 		},
-		again: func(in Input, r *evidence.Snapshot) (again, known bool) {
+		again: func(in *Input, r *evidence.Snapshot) (again, known bool) {
 			if died, known := shown(in.serviceStopped(r), deliberate(in)); died || !known {
 				return died, known
 			}
@@ -45,7 +45,7 @@ const (
 
 // confirmServiceHang requires that the check of a running service fails for the time of the policy. Only silence or an error of the service's
 // own is certain enough for a restart without an approval.
-func (in Input) confirmServiceHang(_ *evidence.Snapshot) Verdict {
+func (in *Input) confirmServiceHang(_ *evidence.Snapshot) Verdict {
 	v := in.agreed(silentSnapshots, in.hangTime(), loginWaited, in.serviceHung)
 	if v.Outcome != Pass {
 		return v
@@ -65,7 +65,7 @@ func (in Input) confirmServiceHang(_ *evidence.Snapshot) Verdict {
 }
 
 // serviceHung confirms that a service is running, has had time to start, and does not work.
-func (in Input) serviceHung(r *evidence.Snapshot) Verdict {
+func (in *Input) serviceHung(r *evidence.Snapshot) Verdict {
 	switch l := r.Login; {
 	case !l.Known():
 		return in.unreadable("cannot try the check of " + in.Service + ": " + l.Why())

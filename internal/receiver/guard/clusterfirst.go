@@ -27,7 +27,7 @@ func clusterFirstGuard() Guard {
 // clusterFirst is G12: the cluster's own recovery goes first. It gets at least as long as its settings allow for a lost host.
 // Every fault that shows only as silence waits until the cluster can have detected a dead host, because until then even the
 // other nodes report that host as up.
-func clusterFirst(in Input) Verdict {
+func clusterFirst(in *Input) Verdict {
 	delay, threshold := in.Info.SameSubnetDelay, in.Info.SameSubnetThreshold
 	if d := in.Info.CrossSubnetDelay * time.Duration(in.Info.CrossSubnetThreshold); d > delay*time.Duration(threshold) {
 		delay, threshold = in.Info.CrossSubnetDelay, in.Info.CrossSubnetThreshold

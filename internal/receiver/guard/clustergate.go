@@ -16,7 +16,7 @@ const reasonGuestSilent = "guest_silent"
 func clusterGateGuard() Guard {
 	return Guard{
 		ID: "G19", Name: "cluster state", Check: read(clusterGate),
-		Needs: Input.clusterGateNeeds,
+		Needs: (*Input).clusterGateNeeds,
 		Hint:  "look at Get-ClusterNode and Get-ClusterGroup; Hypervigil continues when the cluster is stable",
 		Problems: map[string]string{
 			reasonNoTarget: noTargetProblem, "update_run": "The cluster is under maintenance.", "joining": "A node is joining the cluster.",
@@ -26,25 +26,26 @@ func clusterGateGuard() Guard {
 	}
 }
 
-func (in Input) clusterGateNeeds() []evidence.Field {
+func (in *Input) clusterGateNeeds() []evidence.Field {
 	return add([]evidence.Field{evidence.FieldViews, evidence.FieldGuest, evidence.FieldHost}, in.moving(), evidence.FieldPlacement)
 }
 
 // clusterGate is G19. Every configured node is asked for its view. Those that answer must agree about owner, group and
 // membership and show quorum, and the owner must be up if the rung needs it.
-func clusterGate(in Input, snap *evidence.Snapshot) Verdict {
-	var first *cluster.View
+func clusterGate(in *Input, snap *evidence.Snapshot) Verdict {
+	var first cluster.View
+	answered := false
 	for reading := range snap.KnownViews() {
 		v := reading.Value
-		if first == nil {
-			first = &v
+		if !answered {
+			first, answered = v, true
 			continue
 		}
-		if what, differ := differs(*first, v, in.Group); differ {
+		if what, differ := differs(first, v, in.Group); differ {
 			return hold("views_differ", in.retrySoon(), "the cluster may be partitioned: %s and %s disagree about %s", first.By, v.By, what)
 		}
 	}
-	if first == nil {
+	if !answered {
 		return hold("no_view", in.retrySoon(), "no configured node of cluster %s answers, so quorum is unknown", in.Subject.Cluster)
 	}
 	current, needed := first.Votes()
@@ -91,7 +92,7 @@ func clusterGate(in Input, snap *evidence.Snapshot) Verdict {
 			return hold("owner_silent", in.retrySoon(), "node %s, which owns the clustered role, does not answer: %s", group.Owner, view.Why())
 		}
 	case config.OnNode:
-		if v := in.mayMove(snap, *first, group, owner); v.Outcome != Pass {
+		if v := in.mayMove(snap, first, group, owner); v.Outcome != Pass {
 			return v
 		}
 	}
@@ -101,7 +102,7 @@ func clusterGate(in Input, snap *evidence.Snapshot) Verdict {
 
 // mayMove allows a move only in a stable cluster: another node can take the group, no node is joining, paused or drained (as
 // in an update run), and all nodes have the same functional level.
-func (in Input) mayMove(snap *evidence.Snapshot, view cluster.View, group cluster.Group, owner cluster.Node) Verdict {
+func (in *Input) mayMove(snap *evidence.Snapshot, view cluster.View, group cluster.Group, owner cluster.Node) Verdict {
 	eligible := 0
 	for _, n := range view.Nodes {
 		switch {
@@ -138,7 +139,7 @@ func (in Input) mayMove(snap *evidence.Snapshot, view cluster.View, group cluste
 
 // machineRuns reports whether a group's VM is running: the group is online, or it is partially online and the owner itself
 // reports the VM as running. The group's other resources matter to a move, but not to an action on the VM where it is.
-func (in Input) machineRuns(snap *evidence.Snapshot, group cluster.Group) bool {
+func (in *Input) machineRuns(snap *evidence.Snapshot, group cluster.Group) bool {
 	vm := snap.Host
 	return group.State == cluster.GroupOnline ||
 		group.State == cluster.GroupPartialOnline && vm.Known() && vm.Value.State == cluster.VMRunning && vm.Value.Host == group.Owner &&
@@ -151,7 +152,7 @@ func (in Input) machineRuns(snap *evidence.Snapshot, group cluster.Group) bool {
 const restartTime = time.Hour
 
 // restarts reports whether a node that is down was paused or drained before.
-func (in Input) restarts(node string) bool {
+func (in *Input) restarts(node string) bool {
 	since, worked := in.DrainedNodes[node]
 	return worked && (since.IsZero() || in.Now.Sub(since) < restartTime)
 }

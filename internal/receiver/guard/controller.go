@@ -15,7 +15,7 @@ import (
 func oneControllerGuard() Guard {
 	return Guard{
 		ID: "G11", Name: "other automation", Check: oneController, DryRun: laterController, ByHand: controllerByHand,
-		Needs: Input.controllerNeeds,
+		Needs: (*Input).controllerNeeds,
 		Hint:  "wait for the other tool; if it does nothing, run the proposed commands yourself",
 		Problems: map[string]string{
 			"failover_cluster_instance": "SQL Server belongs to a failover cluster instance.",
@@ -28,7 +28,7 @@ func oneControllerGuard() Guard {
 	}
 }
 
-func (in Input) controllerNeeds() []evidence.Field {
+func (in *Input) controllerNeeds() []evidence.Field {
 	list := []evidence.Field{evidence.FieldViews, evidence.FieldLogin}
 	list = add(list, in.Rung.Kind() == config.OnService, evidence.FieldRecovery, evidence.FieldEvents, evidence.FieldService)
 	list = add(list, in.class().Server == ServerEnded && !in.ofService() && in.startsReplicas(), evidence.FieldGuestGroups, evidence.FieldEvents)
@@ -37,17 +37,18 @@ func (in Input) controllerNeeds() []evidence.Field {
 }
 
 // startsReplicas reports whether a SQL Server with availability groups may be started. Only then it matters where they run.
-func (in Input) startsReplicas() bool {
+func (in *Input) startsReplicas() bool {
 	hadr := func(b evidence.Baseline) bool { return b.Hadr }
 	return in.Policy.StartReplicas && slices.ContainsFunc(slices.Collect(maps.Values(in.Identity.Baseline)), hadr)
 }
 
 // laterController is G11 while everything is healthy. Waits for another tool pass by themselves, so that they do not count
 // against readiness.
-func laterController(in Input) Verdict {
+func laterController(in *Input) Verdict {
 	const longAgo = 24 * time.Hour // longer than any wait for another tool
-	in.Opened, in.StartsAt = in.Opened.Add(-longAgo), in.StartsAt.Add(-longAgo)
-	return oneController(in)
+	later := *in
+	later.Opened, later.StartsAt = in.Opened.Add(-longAgo), in.StartsAt.Add(-longAgo)
+	return oneController(&later)
 }
 
 // oneController is G11: only one tool may recover a fault, because two would undo each other. A SQL Server in a failover
@@ -60,7 +61,7 @@ func laterController(in Input) Verdict {
 // resource do not matter either: RestartAction, because the cluster ends a guest without a heartbeat whatever it does next, and
 // ShutdownAction, which is about a shutdown of the host. The recovery actions of dependent services do not matter, because
 // those services are stopped cleanly.
-func oneController(in Input) Verdict {
+func oneController(in *Input) Verdict {
 	if v := in.itemController(); v.Outcome != Pass {
 		return v
 	}
@@ -99,7 +100,7 @@ func oneController(in Input) Verdict {
 
 // controllerByHand is G11 for an action by hand. The cluster inside the guests would undo it, and so it is not allowed for
 // instances of a failover cluster. Availability groups may fail over, which an operator can accept.
-func controllerByHand(in Input) Verdict {
+func controllerByHand(in *Input) Verdict {
 	if in.ofService() {
 		return mostRestrictive(in.itemController(), in.ownService())
 	}
@@ -130,7 +131,7 @@ const itemWait = 5 * time.Minute
 // the guest's own recovery actions are used up, the group's status shows an embedded failure, and the cluster restarts or
 // moves the VM (learn.microsoft.com, CLUSTER_RESOURCE_EMBEDDED_FAILURE_ACTION). If the cluster is set to do nothing, its time
 // simply passes.
-func (in Input) itemController() Verdict {
+func (in *Input) itemController() Verdict {
 	group, _, ok := in.groupNow()
 	if over := in.Opened.Add(itemWait); ok && group.Status&cluster.GroupEmbeddedFailure != 0 && (in.Opened.IsZero() || in.Now.Before(over)) {
 		return hold("vm_monitoring", over,
@@ -148,7 +149,7 @@ const unreadHelp = "if SQL Server is down, recover it yourself; Hypervigil reads
 	"/-/ready shows what is missing"
 
 // insideController checks that these instances belong to no failover cluster inside the guests and to no availability group.
-func (in Input) insideController(instances ...string) Verdict {
+func (in *Input) insideController(instances ...string) Verdict {
 	for _, name := range instances {
 		switch base := in.controlled(name); {
 		case base.Clustered:
@@ -165,7 +166,7 @@ func (in Input) insideController(instances ...string) Verdict {
 }
 
 // controlled is the proven baseline of an instance. If it answers now, its present settings count too.
-func (in Input) controlled(name string) evidence.Baseline {
+func (in *Input) controlled(name string) evidence.Baseline {
 	base := in.Identity.Baseline[name]
 	snap, _ := in.last()
 	login := snap.Siblings[name]
@@ -179,7 +180,7 @@ func (in Input) controlled(name string) evidence.Baseline {
 }
 
 // wholeController is insideController for every instance in the VM.
-func (in Input) wholeController() Verdict {
+func (in *Input) wholeController() Verdict {
 	names := slices.Sorted(maps.Keys(in.Identity.Baseline))
 	for _, name := range in.Instances {
 		if !slices.Contains(names, name) {
@@ -198,7 +199,7 @@ const guestMargin = 60 * time.Second
 // guestController is G11 for rungs that end the whole VM. If the cluster monitors the guest's heartbeat (CheckHeartbeat), it
 // restarts a dead guest itself. Its time counts from the incident's opening. Once it has begun to restart the group, the
 // group is not online (G19), and after the restart it gets the same time again.
-func (in Input) guestController() Verdict {
+func (in *Input) guestController() Verdict {
 	if v := in.wholeController(); v.Outcome != Pass {
 		return v
 	}

@@ -13,7 +13,7 @@ const protectedNetwork = 180 * time.Second
 // moveController is G11 for rungs that move the VM to another node. No instance in it may belong to a cluster inside the
 // guests or to an availability group. If the cluster monitors the VM's network (ClusterMonitored) or balances load
 // (AutoBalancerMode), it goes first.
-func (in Input) moveController() Verdict {
+func (in *Input) moveController() Verdict {
 	if v := in.wholeController(); v.Outcome != Pass {
 		return v
 	}
@@ -27,7 +27,7 @@ func (in Input) moveController() Verdict {
 }
 
 // protectedNetwork waits if the cluster monitors the VM's network.
-func (in Input) protectedNetwork() Verdict {
+func (in *Input) protectedNetwork() Verdict {
 	snap, _ := in.last()
 	if m := snap.Placement.Value.Monitored; !snap.Placement.Known() || !m.Known() {
 		return hold(reasonNeverRead, in.retrySoon(), "cannot read whether the cluster monitors the VM's network (ClusterMonitored): %s", m.Why())
@@ -42,13 +42,13 @@ func (in Input) protectedNetwork() Verdict {
 
 // failback proposes a move that the cluster would undo: with AutoFailbackType it returns the group to its preferred owner,
 // which is where the VM was in trouble.
-func (in Input) failback() Verdict {
+func (in *Input) failback() Verdict {
 	snap, _ := in.last()
 	p := snap.Placement.Value
 	if !snap.Placement.Known() || p.AutoFailback == 0 || len(p.PreferredOwners) == 0 {
 		return pass("the cluster does not move the VM back by itself") // without a placement G20 allows no move
 	}
-	if to, _, _ := Destination(in); to != p.PreferredOwners[0] {
+	if to, _, _ := Destination(*in); to != p.PreferredOwners[0] {
 		return propose("failback", "the cluster would move the VM back to its preferred owner %s (AutoFailbackType %d)",
 			p.PreferredOwners[0], p.AutoFailback).
 			withHint("to turn failback off, run (Get-ClusterGroup -Name %s).AutoFailbackType = 0", plain.PowerShell(in.Group))

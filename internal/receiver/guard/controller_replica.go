@@ -22,7 +22,7 @@ const takeover = 5 * time.Minute
 //
 // A running replica is never stopped, whatever its problem: it may be the next primary, or the one that the primary waits
 // for.
-func (in Input) replicaController(name string, base evidence.Baseline) Verdict {
+func (in *Input) replicaController(name string, base evidence.Baseline) Verdict {
 	switch starts := in.Rung == remedy.RestartService && !in.Rung.Kills(in.Subject.Fault); {
 	case !starts || !in.Policy.StartReplicas:
 		return refuse("availability_groups", "instance %s has availability groups enabled, which may fail over by themselves", name).

@@ -20,7 +20,7 @@ const noRecovery = `cmd /c 'sc.exe failure "%s" reset= 0 actions= ""'`
 const recoveryMargin = 10 * time.Second
 
 // ownService is G11 for a service other than SQL Server. On a node of a failover cluster, any service may belong to a clustered role.
-func (in Input) ownService() Verdict {
+func (in *Input) ownService() Verdict {
 	switch base := in.Identity.Services[in.Service]; {
 	case base.At.IsZero():
 		return hold(reasonNeverRead, in.retrySoon(), "%s has not been read yet: %s", in.Service, cmp.Or(base.Unread, "it was just added")).
@@ -36,7 +36,7 @@ func (in Input) ownService() Verdict {
 // restarts it, runs a program or reboots the guest, and logs beforehand which of them and after how many milliseconds (event
 // 7031; without an action it logs 7034). Hypervigil waits for that. A large log may not be read in time: then the configured
 // recovery actions decide whether there is anything to wait for.
-func (in Input) serviceController() Verdict {
+func (in *Input) serviceController() Verdict {
 	snap, _ := in.last()
 	if !snap.Events.Known() {
 		return in.unseenController(snap, "cannot read the guest's event log ("+snap.Events.Why()+")")
@@ -81,7 +81,7 @@ func (in Input) serviceController() Verdict {
 
 // unseenController is G11 for a service that ended if the guest's event log does not say what the service control manager
 // will do; log says why. A restart is no reason to wait, because a second start has no effect.
-func (in Input) unseenController(snap *evidence.Snapshot, log string) Verdict {
+func (in *Input) unseenController(snap *evidence.Snapshot, log string) Verdict {
 	r := snap.Recovery
 	if !r.Known() {
 		return hold(reasonNeverRead, in.retrySoon(),
@@ -125,7 +125,7 @@ func recovers(a cluster.RecoveryAction) string {
 // and it runs the recovery actions. A restart is welcome. But a reboot ends everything else in the guest, and a program can
 // do anything, so that an operator has to approve those. Which action is next depends on how often the service has failed
 // since the guest started. Nothing reports that, so that any of them may be next.
-func (in Input) afterwards() Verdict {
+func (in *Input) afterwards() Verdict {
 	snap, _ := in.last()
 	r := snap.Recovery
 	if !r.Known() {

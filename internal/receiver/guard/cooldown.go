@@ -22,7 +22,7 @@ func coolDownGuard() Guard {
 // coolDown is G14. The cool-down of a VM counts from the verified end of the last rung. A failed rung latches the VM until an
 // operator acknowledges it. A rung in flight never expires, and nobody can acknowledge a command that may still be carried
 // out.
-func coolDown(in Input) Verdict {
+func coolDown(in *Input) Verdict {
 	if in.Latched != "" && in.Latched != in.Incident {
 		check := "the VM"
 		if in.ofService() {
@@ -64,12 +64,12 @@ func coolDown(in Input) Verdict {
 
 // sharesLimits reports whether an attempt counts for the subject's cool-down and action limits. A VM shares them with its SQL Servers. Each
 // other service has its own.
-func (in Input) sharesLimits(p Attempt) bool {
+func (in *Input) sharesLimits(p Attempt) bool {
 	return p.VM == in.Subject.VM && (!in.ofService() || p.Instance == in.Subject.Instance)
 }
 
 // limited is what the subject's limits belong to.
-func (in Input) limited() string {
+func (in *Input) limited() string {
 	if in.ofService() {
 		return in.Subject.What()
 	}
@@ -78,17 +78,18 @@ func (in Input) limited() string {
 
 // startsBeside reports whether the action would start a SQL Server that is down, after the restart of another one in the same VM. The
 // two do not disturb each other, and often stop together.
-func (in Input) startsBeside(p Attempt) bool {
+func (in *Input) startsBeside(p Attempt) bool {
 	return in.class().Server == ServerEnded && in.Rung == remedy.RestartService &&
 		p.Rung == remedy.RestartService && p.Instance != in.Subject.Instance
 }
 
 // coolDownByHand is G14 for an action by hand: only an action that is running, or that may still be carried out, stops it.
-func coolDownByHand(in Input) Verdict {
+func coolDownByHand(in *Input) Verdict {
 	policy := *in.Policy
 	policy.Limits.CoolDown = 0
-	in.Latched, in.Policy = "", &policy
-	if v := coolDown(in); v.Outcome != Pass {
+	byHand := *in
+	byHand.Latched, byHand.Policy = "", &policy
+	if v := coolDown(&byHand); v.Outcome != Pass {
 		return v
 	}
 	return pass("no other action is running on this VM")

@@ -15,7 +15,7 @@ func deadManGuard() Guard {
 }
 
 // deadMan is G29: while nothing proves that alerts arrive, every cluster is only observed. The next Watchdog ends that.
-func deadMan(in Input) Verdict {
+func deadMan(in *Input) Verdict {
 	if in.LastWatchdog.IsZero() {
 		return refuse("never_heard", "alerts may be lost: the alert Watchdog has not arrived yet")
 	}

@@ -33,24 +33,24 @@ const deliberateID = "G31"
 func deliberateGuard() Guard {
 	return Guard{
 		ID: deliberateID, Name: "deliberate stop", Check: deliberate, DryRun: startsItself, ByHand: deliberateByHand,
-		Needs:    Input.deliberateNeeds,
+		Needs:    (*Input).deliberateNeeds,
 		Hint:     "start " + subjectInHint + " when the work on it is done",
 		Means:    map[string]Meaning{"paused": WrongPlan}, // the plan would start it, not resume it
 		Problems: map[string]string{"start_mode": "SQL Server or another service does not start automatically, as if it were off on purpose."},
 	}
 }
 
-func (in Input) deliberateNeeds() []evidence.Field {
+func (in *Input) deliberateNeeds() []evidence.Field {
 	list := []evidence.Field{evidence.FieldService, evidence.FieldProcess, evidence.FieldEvents, evidence.FieldLogin}
 	return add(list, in.hasStopWords(), evidence.FieldStopWords)
 }
 
 // hasStopWords reports whether SQL Server's own log has to say if the stop was wanted. Other services have no such log.
-func (in Input) hasStopWords() bool { return in.class().Server == ServerEnded && !in.ofService() }
+func (in *Input) hasStopWords() bool { return in.class().Server == ServerEnded && !in.ofService() }
 
 // startsItself is G31 while everything is healthy. Nobody has stopped anything, but a service without automatic start would
 // count as stopped on purpose.
-func startsItself(in Input) Verdict {
+func startsItself(in *Input) Verdict {
 	snap, ok := in.last()
 	switch {
 	case in.Rung.Kind() != config.OnService:
@@ -63,7 +63,7 @@ func startsItself(in Input) Verdict {
 
 // deliberate is G31: do not start a SQL Server that somebody stopped on purpose. Only a service that starts automatically and
 // did not end by a clean stop is recovered. If that is unknown, it counts as stopped on purpose.
-func deliberate(in Input) Verdict {
+func deliberate(in *Input) Verdict {
 	if in.class().Server == ServerUntouched {
 		return pass("a %s fault is not about a stopped service", in.Subject.Fault)
 	}
@@ -124,7 +124,7 @@ const wordWait = 10 * time.Second
 
 // crashed passes a service that crashed according to Windows. The statement SHUTDOWN looks the same, and only SQL Server's own
 // log shows the difference. That is usually read by the time when G8 has confirmed the fault.
-func (in Input) crashed(format string, args ...any) Verdict {
+func (in *Input) crashed(format string, args ...any) Verdict {
 	since := in.StopWord.Down
 	if since.IsZero() {
 		since = in.Opened
@@ -138,7 +138,7 @@ func (in Input) crashed(format string, args ...any) Verdict {
 
 // deliberateByHand is G31 for an action by hand. An operator may start a SQL Server that somebody stopped on purpose, but must
 // know it: it may be a colleague's work.
-func deliberateByHand(in Input) Verdict {
+func deliberateByHand(in *Input) Verdict {
 	if in.Rung.Kind() != config.OnService {
 		return pass("%s does not start a service", in.Rung)
 	}
@@ -231,7 +231,7 @@ func (w StopWord) searched(snap *evidence.Snapshot) StopWord {
 
 // byItself checks that a service starts automatically. Its failure does not change that, so that the readiness check asks for
 // it too.
-func (in Input) byItself(s cluster.Service) Verdict {
+func (in *Input) byItself(s cluster.Service) Verdict {
 	switch s.StartMode {
 	case "Auto":
 		return pass("%s starts automatically", s.Name)
@@ -244,7 +244,7 @@ func (in Input) byItself(s cluster.Service) Verdict {
 }
 
 // inGuest is a command for an operator.
-func (in Input) inGuest(command string) string {
+func (in *Input) inGuest(command string) string {
 	return remedy.InGuest(in.Identity.Binding.ComputerName, command)
 }
 
@@ -264,7 +264,7 @@ func newestEvent(events []cluster.Event) (cluster.Event, bool) {
 }
 
 // stopped refuses a deliberate stop, unless the policy heals one of SQL Server after a time.
-func (in Input) stopped(reason, how string) Verdict {
+func (in *Input) stopped(reason, how string) Verdict {
 	heal := in.Policy.CleanStop.HealAfter
 	if heal > 0 && !in.ofService() {
 		since := in.StoppedSince // not since an earlier fault

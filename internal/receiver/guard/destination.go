@@ -50,24 +50,24 @@ const (
 func destinationGuard() Guard {
 	return Guard{
 		ID: "G20", Name: "destination", For: ForSQLServer, Check: destination,
-		Needs:    Input.destinationNeeds,
+		Needs:    (*Input).destinationNeeds,
 		Hint:     "fix the cause on one of the nodes, or move the VM yourself",
 		Problems: map[string]string{reasonNoTarget: noTargetProblem},
 	}
 }
 
-func (in Input) destinationNeeds() []evidence.Field {
+func (in *Input) destinationNeeds() []evidence.Field {
 	list := add(nil, in.moving(), evidence.FieldViews, evidence.FieldPlacement, evidence.FieldHost)
 	return add(list, in.moving() && in.class().Starved, evidence.FieldLoads)
 }
 
 // destination is G20: a move needs a node that can run the VM (see unfit). What is unknown about a node counts against it.
 // The choice is not left to the cluster, which would place the group by its own rules, and only after it has released it.
-func destination(in Input) Verdict {
+func destination(in *Input) Verdict {
 	if !in.moving() {
 		return pass("%s does not move the VM", in.Rung)
 	}
-	node, list, ok := Destination(in)
+	node, list, ok := Destination(*in)
 	switch {
 	case !ok:
 		return hold(reasonUnreadable, in.retrySoon(), "cannot read where the VM may run: %s", in.placementFailure())
@@ -88,7 +88,7 @@ func words(list []Candidate) string {
 	return strings.Join(said, "; ")
 }
 
-func (in Input) placementFailure() string {
+func (in *Input) placementFailure() string {
 	snap, ok := in.last()
 	switch p := snap.Placement; {
 	case !ok:
@@ -158,7 +158,7 @@ func Destination(in Input) (node string, list []Candidate, ok bool) {
 }
 
 // unfit says why a node cannot be the destination; the reason is empty if it can. The cheapest and surest checks come first.
-func (in Input) unfit(n cluster.PlacementNode, owner string, snap *evidence.Snapshot) (reason, detail string) {
+func (in *Input) unfit(n cluster.PlacementNode, owner string, snap *evidence.Snapshot) (reason, detail string) {
 	p := snap.Placement.Value
 	at, ownerKnown := p.Node(owner)
 	host := p.Hosts[n.Name]
@@ -244,7 +244,7 @@ func site(domain []string) (name string, ok bool) {
 
 // leftSince is when the group last left a node, or one of our moves to it ended without success, within failedHere; zero if
 // neither happened. The reason does not matter, because it may still exist.
-func (in Input) leftSince(node string) time.Time {
+func (in *Input) leftSince(node string) time.Time {
 	var left time.Time
 	for i, o := range in.Owners[:max(0, len(in.Owners)-1)] {
 		if since := in.since(in.Owners[i+1]); o.Node == node && in.Now.Sub(since) < failedHere && since.After(left) {

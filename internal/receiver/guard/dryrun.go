@@ -27,13 +27,13 @@ func DryRun(in Input) []Verdict {
 }
 
 // readings says whether everything that the guards would need to read during a fault can be read now, with the same accounts.
-func (in Input) readings() Verdict {
+func (in *Input) readings() Verdict {
 	v := in.readable()
 	v.Guard, v.Name = readingsID, "readings"
 	return v
 }
 
-func (in Input) readable() Verdict {
+func (in *Input) readable() Verdict {
 	snap, ok := in.last()
 	if !ok {
 		return in.noEvidence()

@@ -15,7 +15,7 @@ import (
 //
 // The changes come from our own samples. For the time before the first sample the VM's uptime tells: a failover by the
 // cluster restarts the VM. Only a live migration by an administrator in that time goes unnoticed.
-func (in Input) failovers() Verdict {
+func (in *Input) failovers() Verdict {
 	group, nodes, ok := in.groupNow()
 	switch {
 	case !ok:
@@ -70,7 +70,7 @@ func (in Input) failovers() Verdict {
 }
 
 // failoversSince lists when the group's owner changed, oldest first, and our moves that failed: an attempt counts too.
-func (in Input) failoversSince(since time.Time) []time.Time {
+func (in *Input) failoversSince(since time.Time) []time.Time {
 	var seen, moved, failed []time.Time
 	for n, o := range in.Owners {
 		if n > 0 {
@@ -98,7 +98,7 @@ func (in Input) failoversSince(since time.Time) []time.Time {
 }
 
 // groupNow is the group in the first known view of the newest snapshot, and the number of nodes in that view.
-func (in Input) groupNow() (g cluster.Group, nodes int, ok bool) {
+func (in *Input) groupNow() (g cluster.Group, nodes int, ok bool) {
 	snap, _ := in.last()
 	g, view, ok := snap.Group(in.Group)
 	return g, len(view.Nodes), ok

@@ -14,7 +14,7 @@ func holdOffGuard() Guard {
 }
 
 // holdOff is G13: after a start nothing is done for some time, and not before the cluster was sampled.
-func holdOff(in Input) Verdict {
+func holdOff(in *Input) Verdict {
 	if in.Started.IsZero() {
 		return hold("hold_off", in.retrySoon(), "the start time of Hypervigil is unknown")
 	}

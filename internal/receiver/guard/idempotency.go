@@ -12,7 +12,7 @@ func idempotencyGuard() Guard {
 
 // idempotency is the second half of G5: an alert that began before the last action on its subject ended belongs to the old
 // fault, in whatever order the notifications arrive. internal/receiver/incident makes sure that a subject has only one open incident.
-func idempotency(in Input) Verdict {
+func idempotency(in *Input) Verdict {
 	var ended time.Time
 	for _, p := range in.Attempts {
 		if p.VM != in.Subject.VM || p.Instance != in.Subject.Instance {

@@ -19,7 +19,7 @@ func TestLeastIsWhatTheClusterIsLeft(t *testing.T) {
 		if !ok {
 			t.Fatalf("%s: no command at all", fault)
 		}
-		in := Input{Opened: opened, StartsAt: opened, Info: info, Group: "g", Subject: evidence.Subject{Fault: fault}, Snapshots: []*evidence.Snapshot{{
+		in := &Input{Opened: opened, StartsAt: opened, Info: info, Group: "g", Subject: evidence.Subject{Fault: fault}, Snapshots: []*evidence.Snapshot{{
 			Views: map[string]evidence.Reading[cluster.View]{"HV1": {At: opened, Value: cluster.View{By: "HV1", Groups: []cluster.Group{{Name: "g", State: cluster.GroupFailed, PersistentState: true}}}}},
 		}}}
 		in.Now = opened.Add(least - time.Millisecond)

@@ -51,8 +51,11 @@ var byID = func() map[string]*Guard {
 // Means reports whether a verdict has one of some meanings. One that passes has none, and neither has one of an unknown guard, which another
 // release of Hypervigil may have written.
 func (v Verdict) Means(m Meaning) bool {
+	if !v.Stops() {
+		return false
+	}
 	g, ok := byID[v.Guard]
-	if !ok || !v.Stops() {
+	if !ok {
 		return false
 	}
 	means, listed := g.Means[v.Reason]

@@ -9,7 +9,7 @@ import (
 
 // Mode is how far the rung may go: the policy's mode, limited by the cluster's. A policy with limits weaker than their
 // defaults acts only in the lab and observes anywhere else.
-func (in Input) Mode() config.Mode {
+func (in *Input) Mode() config.Mode {
 	if in.relaxed() {
 		return config.Observe
 	}
@@ -17,10 +17,10 @@ func (in Input) Mode() config.Mode {
 }
 
 // relaxed reports whether limits are weaker than their defaults outside the lab.
-func (in Input) relaxed() bool { return !in.Lab && len(in.RelaxedLimits) > 0 }
+func (in *Input) relaxed() bool { return !in.Lab && len(in.RelaxedLimits) > 0 }
 
 // relaxedWords says why such limits stop a command.
-func (in Input) relaxedWords() string {
+func (in *Input) relaxedWords() string {
 	return "the policy allows no action outside the lab, because its limits are weaker than their defaults (" +
 		strings.Join(in.RelaxedLimits, ", ") + ")"
 }
@@ -34,7 +34,7 @@ func modeGuard() Guard {
 
 // modeByHand is G22 for an action by hand. Mode observe promises that Hypervigil sends nothing, not even on request. Every other
 // mode allows it, because an operator decides.
-func modeByHand(in Input) Verdict {
+func modeByHand(in *Input) Verdict {
 	says := "the mode"
 	if in.Policy.ModeOf(string(in.Rung)) != in.Mode() {
 		says = "the mode of cluster " + in.Subject.Cluster
@@ -50,7 +50,7 @@ func modeByHand(in Input) Verdict {
 }
 
 // mode is G22. To act, both policy and cluster must allow it, and this release must support the rung.
-func mode(in Input) Verdict {
+func mode(in *Input) Verdict {
 	if in.relaxed() {
 		return refuse("weaker_limits", "%s", in.relaxedWords())
 	}

@@ -27,7 +27,7 @@ func movedGuard() Guard {
 
 // moved is G10. If the owner changed since shortly before the alert, the cluster is already recovering the VM, and acting as
 // well would move it twice for one fault, as the setup of the 2010 white paper could.
-func moved(in Input) Verdict {
+func moved(in *Input) Verdict {
 	if in.Samples < minSamples || len(in.Owners) == 0 {
 		return hold("no_history", in.retrySoon(), "the VM may have just moved: Hypervigil has read its cluster only %s (%d required)",
 			plain.Plural(in.Samples, "time"), minSamples)
@@ -52,7 +52,7 @@ func moved(in Input) Verdict {
 }
 
 // movedByHand is G10 for an action by hand. It only waits for the end of a move: an operator may act again right after it.
-func movedByHand(in Input) Verdict {
+func movedByHand(in *Input) Verdict {
 	if v := moved(in); v.Outcome != Pass && v.Reason != "moved" {
 		return v
 	}
@@ -61,7 +61,7 @@ func movedByHand(in Input) Verdict {
 
 // ownerBefore is who owned the group shortly before the alert (the first known owner if the history is younger), and when
 // that last changed since; zero if it did not.
-func (in Input) ownerBefore() (node string, change time.Time) {
+func (in *Input) ownerBefore() (node string, change time.Time) {
 	if len(in.Owners) == 0 {
 		return "", time.Time{}
 	}
@@ -78,7 +78,7 @@ func (in Input) ownerBefore() (node string, change time.Time) {
 }
 
 // since is when a node became the owner; now if that is unknown.
-func (in Input) since(o Ownership) time.Time {
+func (in *Input) since(o Ownership) time.Time {
 	if o.Since.IsZero() {
 		return in.Now
 	}

@@ -9,10 +9,10 @@ import (
 
 // Needs lists the readings that the guards need: all guards or, if ids are given, only those. A reading that several guards need is
 // in it several times.
-func Needs(in Input, ids ...string) []evidence.Field {
+func Needs(in *Input, ids ...string) []evidence.Field {
 	all := make([]evidence.Field, 0, 2*len(guards))
 	for n := range guards {
-		if g := &guards[n]; g.Needs != nil && g.asked(&in) && (len(ids) == 0 || slices.Contains(ids, g.ID)) {
+		if g := &guards[n]; g.Needs != nil && g.asked(in) && (len(ids) == 0 || slices.Contains(ids, g.ID)) {
 			all = append(all, g.Needs(in)...)
 		}
 	}
@@ -20,7 +20,7 @@ func Needs(in Input, ids ...string) []evidence.Field {
 }
 
 // FaultNeeds lists the readings that show the fault, and whether a stopped SQL Server was stopped on purpose.
-func FaultNeeds(in Input) []evidence.Field {
+func FaultNeeds(in *Input) []evidence.Field {
 	if in.class().Server == ServerEnded {
 		return Needs(in, confirmFaultID, deliberateID)
 	}
@@ -28,10 +28,10 @@ func FaultNeeds(in Input) []evidence.Field {
 }
 
 // WouldPass reports whether the guard of a verdict would pass now.
-func WouldPass(v Verdict, in Input) bool {
+func WouldPass(v Verdict, in *Input) bool {
 	for n := range guards {
 		if g := &guards[n]; g.ID == v.Guard {
-			return !g.ask(&in).Stops()
+			return !g.ask(in).Stops()
 		}
 	}
 	return false
@@ -41,21 +41,22 @@ func WouldPass(v Verdict, in Input) bool {
 // several times as expensive.
 var Strict bool
 
-func (g *Guard) onlyDeclared(in Input) *Input {
+func (g *Guard) onlyDeclared(in *Input) *Input {
 	var parts []evidence.Field
 	if g.Needs != nil {
 		parts = g.Needs(in)
 	}
-	in.Snapshots = slices.Clone(in.Snapshots)
+	only := *in
+	only.Snapshots = slices.Clone(in.Snapshots)
 	for n, r := range in.Snapshots {
-		in.Snapshots[n] = r.Only(parts)
+		only.Snapshots[n] = r.Only(parts)
 	}
-	return &in
+	return &only
 }
 
 // read makes a check that needs a snapshot. Until there is one, the guard holds.
-func read(check func(Input, *evidence.Snapshot) Verdict) func(Input) Verdict {
-	return func(in Input) Verdict {
+func read(check func(*Input, *evidence.Snapshot) Verdict) func(*Input) Verdict {
+	return func(in *Input) Verdict {
 		snap, ok := in.last()
 		if !ok {
 			return in.noEvidence()
@@ -65,21 +66,21 @@ func read(check func(Input, *evidence.Snapshot) Verdict) func(Input) Verdict {
 }
 
 // always declares the same readings for every fault class and rung.
-func always(parts ...evidence.Field) func(Input) []evidence.Field {
-	return func(Input) []evidence.Field { return parts }
+func always(parts ...evidence.Field) func(*Input) []evidence.Field {
+	return func(*Input) []evidence.Field { return parts }
 }
 
 // kills reports whether the rung ends a SQL Server that may still be working.
-func (in Input) kills() bool { return in.Rung.Kills(in.Subject.Fault) }
+func (in *Input) kills() bool { return in.Rung.Kills(in.Subject.Fault) }
 
 // endsGuest reports whether the rung ends the whole guest, and not only one SQL Server in it.
-func (in Input) endsGuest() bool { return in.kills() && in.Rung.Kind() != config.OnService }
+func (in *Input) endsGuest() bool { return in.kills() && in.Rung.Kind() != config.OnService }
 
 // moving reports whether the rung moves the VM to another node.
-func (in Input) moving() bool { return in.Rung.Kind() == config.OnNode }
+func (in *Input) moving() bool { return in.Rung.Kind() == config.OnNode }
 
 // usesHealthReport reports whether SQL Server's own health report matters for the fault class.
-func (in Input) usesHealthReport() bool {
+func (in *Input) usesHealthReport() bool {
 	return in.class().Reads(evidence.FieldDiagnostics)
 }
 

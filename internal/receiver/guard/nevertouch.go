@@ -16,7 +16,7 @@ func neverTouchGuard() Guard {
 
 // neverTouch is G18: no action on what is listed (a domain controller, for example), nor on the VM that runs the receiver or
 // one of its Alertmanagers, listed or not. The sender checks both again, whatever the policy says.
-func neverTouch(in Input) Verdict {
+func neverTouch(in *Input) Verdict {
 	if in.NeverTouch {
 		return refuse("never_touch", "%s is on the never-touch list (receiver.never_touch)", in.Subject.VM)
 	}

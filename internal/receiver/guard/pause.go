@@ -17,7 +17,7 @@ func pauseGuard() Guard {
 
 // pause is G21: a pause set by an operator, a change window, a paused or drained node, or a locked group. Pauses are part of
 // the state: a receiver that cannot read them does not start.
-func pause(in Input) Verdict {
+func pause(in *Input) Verdict {
 	for _, p := range in.Pauses {
 		if p.Matches(in) {
 			if p.Expires.IsZero() {
@@ -37,7 +37,7 @@ func pause(in Input) Verdict {
 
 // pauseByHand is G21 for an action by hand. A pause and a change window stop automatic recovery so that operators can work,
 // which is what this one does. But a pause may be a colleague's, and so it must be confirmed. The same applies to a takeover.
-func pauseByHand(in Input) Verdict {
+func pauseByHand(in *Input) Verdict {
 	said := []Verdict{pass("nothing is paused")}
 	for _, p := range in.Pauses {
 		if p.Matches(in) {
@@ -55,7 +55,7 @@ func pauseByHand(in Input) Verdict {
 }
 
 // maintenance is the part of G21 that the cluster reports: a locked group, or a paused or drained node.
-func (in Input) maintenance() Verdict {
+func (in *Input) maintenance() Verdict {
 	snap, ok := in.last()
 	if !ok {
 		return in.noEvidence()
@@ -88,7 +88,7 @@ func (in Input) maintenance() Verdict {
 }
 
 // Matches reports whether the pause applies to the input's rung now. One with an unknown end does.
-func (p Pause) Matches(in Input) bool {
+func (p Pause) Matches(in *Input) bool {
 	return (p.Expires.IsZero() || in.Now.Before(p.Expires)) &&
 		(p.Cluster == "" || p.Cluster == in.Subject.Cluster) &&
 		(p.VM == "" || p.VM == in.Subject.VM.Name) &&

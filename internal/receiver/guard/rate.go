@@ -21,7 +21,7 @@ func rateGuard() Guard {
 
 // rate is G16: one rung at a time per cluster, not counting a long recovery, two started within ten minutes and four within
 // an hour. Services other than SQL Server have the same rates among themselves.
-func rate(in Input) Verdict {
+func rate(in *Input) Verdict {
 	if v, busy := in.acting(); busy {
 		return v
 	}
@@ -59,7 +59,7 @@ func rate(in Input) Verdict {
 }
 
 // rateByHand is G16 for an action by hand: one action at a time, but as many as the operator wants.
-func rateByHand(in Input) Verdict {
+func rateByHand(in *Input) Verdict {
 	if v, busy := in.acting(); busy {
 		return v
 	}
@@ -67,7 +67,7 @@ func rateByHand(in Input) Verdict {
 }
 
 // acting holds while an action is running in the cluster; the second result is false if there is none.
-func (in Input) acting() (Verdict, bool) {
+func (in *Input) acting() (Verdict, bool) {
 	for _, p := range in.Attempts {
 		if p.VM.Cluster == in.Subject.Cluster && p.Ended.IsZero() && !p.Recovering {
 			return hold("in_flight", in.retrySoon(), "another action is running in this cluster: %s on %s%s", p.Rung, p.VM, p.whose()), true

@@ -24,7 +24,7 @@ func relatedGuard() Guard {
 }
 
 // related is G39. The start or the stop of a service reaches others, and must not get around their safety checks.
-func related(in Input, snap *evidence.Snapshot) Verdict {
+func related(in *Input, snap *evidence.Snapshot) Verdict {
 	if v := in.required(snap); v.Outcome != Pass {
 		return v
 	}
@@ -45,7 +45,7 @@ func related(in Input, snap *evidence.Snapshot) Verdict {
 
 // required checks the services that Windows would start together with the subject: the start of SQL Server Agent starts its SQL Server. Only
 // a service that starts on demand may be stopped, such as the one that shares its process with W3SVC.
-func (in Input) required(snap *evidence.Snapshot) Verdict {
+func (in *Input) required(snap *evidence.Snapshot) Verdict {
 	if !snap.Required.Known() {
 		return hold(reasonUnreadable, in.retrySoon(), "cannot read the services that %s depends on: %s", in.Service, snap.Required.Why())
 	}

@@ -10,7 +10,7 @@ import (
 // byWindows counts how often Windows restarted the service after earlier crashes, as far back as the guest's log was read. So a SQL Server
 // that crashes again and again reaches an operator as soon as without the restarts by Windows. What Windows does about the newest crash does
 // not count, nor what it did about a process that Hypervigil ended.
-func (in Input) byWindows() (n int) {
+func (in *Input) byWindows() (n int) {
 	snap, ok := in.last()
 	if !ok || in.class().Server != ServerEnded || !snap.Events.Known() {
 		return 0
@@ -28,7 +28,7 @@ func (in Input) byWindows() (n int) {
 }
 
 // ours reports whether an event is from the time of one of Hypervigil's own restarts of the service, by the guest's clock.
-func (in Input) ours(e cluster.Event) bool {
+func (in *Input) ours(e cluster.Event) bool {
 	return slices.ContainsFunc(slices.Concat(in.Attempts, in.OwnAttempts), func(p Attempt) bool {
 		over := !p.Ended.IsZero() && e.At.After(p.Ended.Add(recoveryMargin))
 		return p.VM == in.Subject.VM && p.Instance == in.Subject.Instance && !e.At.Before(p.Started.Add(-recoveryMargin)) && !over

@@ -3,7 +3,7 @@ package guard
 // Returned reports whether the newest snapshot shows the subject's own fault again after our commands, or a SQL Server that died
 // after they restarted it (G26). A stop by an administrator or a fault of another class is a new incident. known is false if
 // the evidence could not be read.
-func Returned(in Input) (again, known bool) {
+func Returned(in *Input) (again, known bool) {
 	r, ok := in.last()
 	if !ok {
 		return false, false

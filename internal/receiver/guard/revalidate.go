@@ -68,7 +68,7 @@ func (v Verdict) Unread() bool {
 	return v.Outcome == Hold && (v.Reason == reasonUnreadable || v.Reason == "no_evidence")
 }
 
-func (in Input) revalidate(cmd remedy.Command, owner string) Verdict {
+func (in *Input) revalidate(cmd remedy.Command, owner string) Verdict {
 	snap, ok := in.last()
 	if !ok {
 		return hold("no_evidence", in.retrySoon(), "nothing was read for the final check")
@@ -86,15 +86,15 @@ func (in Input) revalidate(cmd remedy.Command, owner string) Verdict {
 		return refuse("not_a_service", "%s is only stopped and started, never ended by force", in.Service)
 	}
 	check, ok := map[remedy.Method]recheck{
-		remedy.StartService:     {Input.standingOrBegun, Input.startable},
-		remedy.StopService:      {Input.standing, Input.stoppable},
-		remedy.TerminateProcess: {Input.standing, Input.terminable},
-		remedy.ResetSystem:      {Input.standing, Input.restartable},
-		remedy.InjectNMI:        {Input.standing, Input.restartable},
-		remedy.RebootGuest:      {Input.standing, Input.restartable},
-		remedy.MoveGroup:        {Input.standing, Input.movable},
-		remedy.BringOnline:      {Input.fallen, Input.bringable},
-		remedy.CancelOperation:  {Input.cancelled, Input.cancellable},
+		remedy.StartService:     {(*Input).standingOrBegun, (*Input).startable},
+		remedy.StopService:      {(*Input).standing, (*Input).stoppable},
+		remedy.TerminateProcess: {(*Input).standing, (*Input).terminable},
+		remedy.ResetSystem:      {(*Input).standing, (*Input).restartable},
+		remedy.InjectNMI:        {(*Input).standing, (*Input).restartable},
+		remedy.RebootGuest:      {(*Input).standing, (*Input).restartable},
+		remedy.MoveGroup:        {(*Input).standing, (*Input).movable},
+		remedy.BringOnline:      {(*Input).fallen, (*Input).bringable},
+		remedy.CancelOperation:  {(*Input).cancelled, (*Input).cancellable},
 	}[cmd.Method]
 	if !ok {
 		return refuse("unknown_method", "unknown method %q", cmd.Method)
@@ -111,15 +111,15 @@ func (in Input) revalidate(cmd remedy.Command, owner string) Verdict {
 // recheck is what G9 checks for one method. A command with a method that has none is never sent.
 type recheck struct {
 	// place checks where the group and the VM are; the second result is false if they are as they must be.
-	place func(in Input, snap *evidence.Snapshot, cmd remedy.Command, owner string) (Verdict, bool)
+	place func(in *Input, snap *evidence.Snapshot, cmd remedy.Command, owner string) (Verdict, bool)
 	// subject checks the target of the command itself.
-	subject func(in Input, snap *evidence.Snapshot, cmd remedy.Command) Verdict
+	subject func(in *Input, snap *evidence.Snapshot, cmd remedy.Command) Verdict
 }
 
 // standing is the place check of every command to a running VM: its group is on the node of the plan, which is healthy,
 // nothing moves it, and the node itself reports the VM as running. A move takes the whole group along, so that all of it must
 // be online. The second result is false if all of that holds.
-func (in Input) standing(snap *evidence.Snapshot, cmd remedy.Command, owner string) (Verdict, bool) {
+func (in *Input) standing(snap *evidence.Snapshot, cmd remedy.Command, owner string) (Verdict, bool) {
 	if !snap.Host.Known() {
 		if g, _, ok := snap.Group(in.Group); ok && g.Owner != owner { // the former host no longer knows the VM
 			return movedSince(owner, g), true
@@ -137,7 +137,7 @@ func (in Input) standing(snap *evidence.Snapshot, cmd remedy.Command, owner stri
 
 // standingOrBegun is the place check of the start of a service. Once an action has begun, a start only puts back what ran before, and the
 // guest itself proves who it is. So a live migration, a drain or a silent host must not leave down what the action has stopped.
-func (in Input) standingOrBegun(snap *evidence.Snapshot, cmd remedy.Command, owner string) (Verdict, bool) {
+func (in *Input) standingOrBegun(snap *evidence.Snapshot, cmd remedy.Command, owner string) (Verdict, bool) {
 	if in.Begun {
 		return Verdict{}, false
 	}
@@ -156,7 +156,7 @@ type stage struct {
 
 // placed checks the group in every known view: there is quorum, the group is on the node of the plan, which is up and normal,
 // its state is the required one, and nothing works on it. The second result is false if all of that holds.
-func (in Input) placed(snap *evidence.Snapshot, owner string, s stage) (Verdict, bool) {
+func (in *Input) placed(snap *evidence.Snapshot, owner string, s stage) (Verdict, bool) {
 	const busy = cluster.GroupLocked | cluster.GroupWaitingInQueueForMove | cluster.GroupWaitingToStart | cluster.GroupUnmonitored
 	seen := false
 	for r := range snap.KnownViews() {
@@ -195,7 +195,7 @@ func (in Input) placed(snap *evidence.Snapshot, owner string, s stage) (Verdict,
 }
 
 // ago is how old the evidence of the final check is, in words.
-func (in Input) ago(snap *evidence.Snapshot) string {
+func (in *Input) ago(snap *evidence.Snapshot) string {
 	return fmt.Sprintf("%d ms", in.Now.Sub(Oldest(snap)).Milliseconds())
 }
 

@@ -12,7 +12,7 @@ const reasonDone = "done"
 // movable checks that nobody can log in to a SQL Server that is about to be moved, that a guest which counted as dead shows
 // no sign of life, and that the destination is still up and normal. The source was checked as the place (standing): the
 // cluster offers no condition for it.
-func (in Input) movable(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
+func (in *Input) movable(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
 	if in.class().Starved {
 		// SQL Server still serves, and a live migration does not interrupt that.
 		if v, over := in.relieved(snap); over {
@@ -38,7 +38,7 @@ func (in Input) movable(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
 }
 
 // movableTo checks that the destination is still up and normal, and that the node which gets the command answers.
-func (in Input) movableTo(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
+func (in *Input) movableTo(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
 	for view := range snap.KnownViews() {
 		n, ok := view.Value.Node(cmd.To)
 		if !ok || !fit(n.State, n.Status, toTake) {
@@ -54,7 +54,7 @@ func (in Input) movableTo(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
 
 // fallen is the place check for starting a group: it is failed or offline on the node of the plan, which is healthy, and
 // nobody took it offline. The second result is false if all of that holds.
-func (in Input) fallen(snap *evidence.Snapshot, _ remedy.Command, owner string) (Verdict, bool) {
+func (in *Input) fallen(snap *evidence.Snapshot, _ remedy.Command, owner string) (Verdict, bool) {
 	return in.placed(snap, owner, stage{
 		// wherever it runs, nothing has to be started any more
 		early: func(g cluster.Group) (Verdict, bool) {
@@ -71,7 +71,7 @@ func (in Input) fallen(snap *evidence.Snapshot, _ remedy.Command, owner string) 
 }
 
 // bringable checks that the owner, which gets the command, answers.
-func (in Input) bringable(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
+func (in *Input) bringable(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
 	if !snap.Views[cmd.Node].Known() {
 		return hold(reasonUnreadable, in.retrySoon(), "node %s, which gets the command, no longer answers", cmd.Node)
 	}
@@ -80,13 +80,13 @@ func (in Input) bringable(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
 }
 
 // cancelled is the place check for cancelling one of our operations: the group may be anywhere.
-func (in Input) cancelled(*evidence.Snapshot, remedy.Command, string) (Verdict, bool) {
+func (in *Input) cancelled(*evidence.Snapshot, remedy.Command, string) (Verdict, bool) {
 	return Verdict{}, false
 }
 
 // cancellable checks that the cluster is still working on the group, on the source or the destination of our move. On a third
 // node it is somebody else's operation.
-func (in Input) cancellable(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
+func (in *Input) cancellable(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
 	g, view, ok := snap.Group(in.Group)
 	switch {
 	case !ok:

@@ -11,7 +11,7 @@ import (
 
 // restartable checks that the host reports the VM of the plan as healthy and running for long enough, that nothing works on
 // it, and that nothing in it answers which should be dead.
-func (in Input) restartable(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
+func (in *Input) restartable(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
 	vm := snap.Host.Value
 	least := cmp.Or(cmd.LeastRun, remedy.LeastRun)
 	switch v, over := in.over(snap); {

@@ -15,7 +15,7 @@ func setupGuard() Guard {
 
 // setup is G37. While SQL Server's setup installs an update, it stops and starts the instance and runs scripts in it.
 // Starting or stopping the instance meanwhile would leave it half updated.
-func setup(in Input, snap *evidence.Snapshot) Verdict {
+func setup(in *Input, snap *evidence.Snapshot) Verdict {
 	switch s := snap.Setup; {
 	case len(s.Value) > 0:
 		return hold("setup", in.retrySoon(), "SQL Server's setup has been running in the guest since %s", in.clock(s.Value[0].Created))

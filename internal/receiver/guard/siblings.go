@@ -12,18 +12,18 @@ import (
 func siblingsGuard() Guard {
 	return Guard{
 		ID: "G34", Name: "other instances", For: ForSQLServer, Check: read(siblings), OfFault: true, OfGuest: true, ByHand: siblingsByHand,
-		Needs: Input.siblingsNeeds,
+		Needs: (*Input).siblingsNeeds,
 		Hint:  "restart only the failed instance yourself",
 	}
 }
 
-func (in Input) siblingsNeeds() []evidence.Field {
+func (in *Input) siblingsNeeds() []evidence.Field {
 	return add(nil, in.endsGuest(), evidence.FieldSiblings, evidence.FieldLogin)
 }
 
 // siblings is G34. A rung that ends the whole VM ends every instance in it, so that an operator has to approve it if another
 // instance still works.
-func siblings(in Input, snap *evidence.Snapshot) Verdict {
+func siblings(in *Input, snap *evidence.Snapshot) Verdict {
 	said, others := []Verdict{}, 0
 	for _, instance := range in.Instances {
 		l, asked := snap.Siblings[instance]
@@ -55,7 +55,7 @@ func siblings(in Input, snap *evidence.Snapshot) Verdict {
 }
 
 // siblingsByHand is G34 for an action by hand. If the VM has several instances, each one that may be working must be confirmed.
-func siblingsByHand(in Input) Verdict {
+func siblingsByHand(in *Input) Verdict {
 	if len(in.Instances) < 2 {
 		return pass("the VM has no other instance")
 	}
@@ -80,7 +80,7 @@ func siblingsByHand(in Input) Verdict {
 }
 
 // sibling checks one other instance in the VM.
-func (in Input) sibling(instance string, l evidence.Reading[evidence.Login]) Verdict {
+func (in *Input) sibling(instance string, l evidence.Reading[evidence.Login]) Verdict {
 	switch {
 	case !l.Known():
 		return hold(reasonUnreadable, in.retrySoon(), "cannot try a login to instance %s in the same VM: %s", instance, l.Why())
@@ -96,7 +96,7 @@ func (in Input) sibling(instance string, l evidence.Reading[evidence.Login]) Ver
 
 // siblingWorks checks whether an instance that accepts no new logins still serves connected users, as G8 does for the failed
 // one. In a dead guest none does.
-func (in Input) siblingWorks(instance string, l evidence.Reading[evidence.Login], snap *evidence.Snapshot) Verdict {
+func (in *Input) siblingWorks(instance string, l evidence.Reading[evidence.Login], snap *evidence.Snapshot) Verdict {
 	d := snap.SiblingDiagnostics[instance]
 	// If its port refuses, it has stopped, or too many connections are waiting: then it may still serve those that it has.
 	if in.class().GuestDead || !Hangs(l) && !(l.Value.Reason == dial.Refused && d.Known()) {

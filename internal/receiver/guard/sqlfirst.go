@@ -3,7 +3,7 @@ package guard
 func sqlFirstGuard() Guard {
 	return Guard{
 		ID: "G38", Name: "SQL Server first", Check: sqlFirst, For: ForServices, OfFault: true, Again: true,
-		ByHand: func(Input) Verdict { return pass("an operator decided this, so nothing waits for SQL Server") },
+		ByHand: func(*Input) Verdict { return pass("an operator decided this, so nothing waits for SQL Server") },
 		Hint:   "wait; Hypervigil checks the service again when that incident is over",
 	}
 }
@@ -18,7 +18,7 @@ type Trouble struct {
 
 // sqlFirst is G38. A service that needs a database seems to hang while that database does not answer, and nobody knows which database it
 // needs. So a hang waits for every SQL Server of the cluster. A crash only waits while Hypervigil works on the same VM.
-func sqlFirst(in Input) Verdict {
+func sqlFirst(in *Input) Verdict {
 	for _, t := range in.Troubles {
 		switch {
 		case in.ran():

@@ -8,7 +8,7 @@ import "slices"
 func Standing(in Input) (Verdict, bool) {
 	in.Snapshots = nil
 	brake := stormGuard()
-	brake.Check, brake.Needs = Input.braked, nil
+	brake.Check, brake.Needs = (*Input).braked, nil
 	var all []Verdict
 	for _, g := range []Guard{holdOffGuard(), coolDownGuard(), budgetGuard(), rateGuard(), brake, pauseGuard(), deadManGuard()} {
 		if v := g.ask(&in); !v.Unread() {

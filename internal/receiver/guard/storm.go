@@ -9,7 +9,7 @@ import (
 )
 
 // stormHelp is the hint during a storm.
-func (in Input) stormHelp() string {
+func (in *Input) stormHelp() string {
 	help := "look for a common cause, such as storage or the network"
 	if _, own := in.networkFails(); own {
 		help = "check the network of the machine that Hypervigil runs on"
@@ -30,17 +30,20 @@ const (
 
 // StormSeen reports whether a sweep shows a storm, and why: many VMs failed at once, or our own network fails. A failed sweep
 // counts as a storm, because nothing rules one out.
-func StormSeen(in Input) (string, bool) {
+func StormSeen(in *Input) (string, bool) {
 	why, storm := in.networkFails()
 	if storm {
 		return why, true
 	}
 	failed, watched, many := in.failing()
-	return fmt.Sprintf("%d of %d monitored VMs fail at once: %s", len(failed), watched, list(failed)), many
+	if !many {
+		return "", false
+	}
+	return fmt.Sprintf("%d of %d monitored VMs fail at once: %s", len(failed), watched, list(failed)), true
 }
 
 // networkFails reports whether the fault may be our own: nothing outside the cluster answers either, or nothing was read.
-func (in Input) networkFails() (string, bool) {
+func (in *Input) networkFails() (string, bool) {
 	snap, ok := in.last()
 	if !ok || !snap.Sweep.Known() {
 		return "cannot check the other VMs of the cluster", true
@@ -51,7 +54,10 @@ func (in Input) networkFails() (string, bool) {
 			failed = append(failed, c.Address)
 		}
 	}
-	return "the fault may be in Hypervigil's own network: " + list(failed) + " outside the cluster does not answer", len(failed) > 0
+	if len(failed) == 0 {
+		return "", false
+	}
+	return "the fault may be in Hypervigil's own network: " + list(failed) + " outside the cluster does not answer", true
 }
 
 // failing lists the VMs that fail now, and reports whether these are many of the watched ones. A SQL Server
@@ -63,7 +69,7 @@ func (in Input) networkFails() (string, bool) {
 // nothing should be started.
 //
 // A VM that has been waiting for an operator is no sign of a common cause, and says nothing about the others.
-func (in Input) failing() (failed []string, watched int, many bool) {
+func (in *Input) failing() (failed []string, watched int, many bool) {
 	snap, _ := in.last()
 	owner, working, workingHere := in.owner(), 0, 0
 	var stopped []string
@@ -111,7 +117,7 @@ func stormGuard() Guard {
 }
 
 // storm is G17. It checks the other VMs actively: a limit on the number of alerts would react after the damage.
-func storm(in Input) Verdict {
+func storm(in *Input) Verdict {
 	snap, ok := in.last()
 	if !ok || !snap.Sweep.Known() {
 		return hold(reasonUnreadable, in.retrySoon(), "cannot check the other VMs of the cluster")
@@ -129,7 +135,7 @@ func storm(in Input) Verdict {
 }
 
 // stormLater is G17 while the VM is healthy: would a fault of it be one of many?
-func stormLater(in Input) Verdict {
+func stormLater(in *Input) Verdict {
 	v := storm(in)
 	if _, own := in.networkFails(); own || v.Reason != "storm" {
 		return v
@@ -143,7 +149,7 @@ func stormLater(in Input) Verdict {
 }
 
 // braked waits for some time after a storm.
-func (in Input) braked() Verdict {
+func (in *Input) braked() Verdict {
 	snap, _ := in.last()
 	if over := in.LastStorm.Add(stormClean); StormHold(in.LastStorm, in.Now) {
 		return hold("storm", over, "many VMs, or Hypervigil's own network, failed at %s, so it waits until %s",
@@ -154,7 +160,7 @@ func (in Input) braked() Verdict {
 }
 
 // owner is the group's owner according to the first known view of the newest snapshot; empty if none reports it.
-func (in Input) owner() string {
+func (in *Input) owner() string {
 	g, _, _ := in.groupNow()
 	return g.Owner
 }

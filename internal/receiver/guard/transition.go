@@ -29,7 +29,7 @@ func transitionGuard() Guard {
 // transition is G32. A guest that shuts down, restarts or installs updates does not answer but is healthy, and interrupting
 // it can break Windows. So a report from before it stopped answering, or a good heartbeat, holds every rung that ends the VM.
 // When the time is over, an operator has to approve it. The same applies if there is no report.
-func transition(in Input, snap *evidence.Snapshot) Verdict {
+func transition(in *Input, snap *evidence.Snapshot) Verdict {
 	if !snap.Host.Known() {
 		return hold(reasonUnreadable, in.retrySoon(), "cannot read the guest's heartbeat from the host: %s", snap.Host.Why())
 	}
@@ -44,7 +44,7 @@ func transition(in Input, snap *evidence.Snapshot) Verdict {
 }
 
 // transitionByHand is G32 for an action by hand: a guest that is shutting down is left alone, and an update must be confirmed.
-func transitionByHand(in Input, snap *evidence.Snapshot) Verdict {
+func transitionByHand(in *Input, snap *evidence.Snapshot) Verdict {
 	if !snap.Host.Known() {
 		return hold(reasonUnreadable, in.retrySoon(), "cannot read from the host since when the VM is running: %s", snap.Host.Why())
 	}
@@ -69,7 +69,7 @@ const shutdownStill = 120 * time.Second
 // askedToRestart is when our newest rung ended that asked the guest to restart within the last 24 h and did not see it
 // happen; zero if there is none. It usually belongs to another incident, because a guest that dies during its restart is a
 // new fault.
-func (in Input) askedToRestart(snap *evidence.Snapshot) time.Time {
+func (in *Input) askedToRestart(snap *evidence.Snapshot) time.Time {
 	var ended time.Time
 	up := snap.Host.Value.Uptime
 	for _, p := range slices.Concat(in.Attempts, in.OwnAttempts) {
@@ -83,7 +83,7 @@ func (in Input) askedToRestart(snap *evidence.Snapshot) time.Time {
 
 // shuttingDown is the verdict about a guest that was asked to restart and is not known to be dead. It is asked again until
 // its disks can have been idle for long enough. Then an operator has to approve the rung.
-func (in Input) shuttingDown(asked time.Time) Verdict {
+func (in *Input) shuttingDown(asked time.Time) Verdict {
 	const says = "the guest may still be restarting, as Hypervigil asked it to: it has a heartbeat, or its disks were not idle for %s"
 	if in.Now.Before(later(asked, in.Opened).Add(2 * shutdownStill)) {
 		return hold("shutting_down", in.retrySoon(), says, lasts(shutdownStill))
@@ -92,13 +92,13 @@ func (in Input) shuttingDown(asked time.Time) Verdict {
 }
 
 // diedShutting reports whether a guest that was asked to restart is dead: no heartbeat and idle disks.
-func (in Input) diedShutting(snap *evidence.Snapshot) bool {
+func (in *Input) diedShutting(snap *evidence.Snapshot) bool {
 	d, since := in.VMStats.Disks, in.VMStats.StillSince
 	return snap.Host.Value.Heartbeat != cluster.HeartbeatOK && d.Known() && !since.IsZero() && d.At.Sub(since) >= shutdownStill
 }
 
 // toldOf checks what the guest reported about a shutdown, a restart or an update before it stopped answering.
-func (in Input) toldOf() Verdict {
+func (in *Input) toldOf() Verdict {
 	o := in.VMStats.Orderly
 	// A report counts for as long as the guest may take, however late the alert begins. "Nothing is going on" counts only
 	// while it is new.
@@ -131,7 +131,8 @@ func (in Input) toldOf() Verdict {
 // Transition is G32's reason while a guest that reported a shutdown, a restart or an update is given time for it; empty
 // otherwise. The alerts ignore the guest for as long.
 func Transition(stats evidence.VMStats, now time.Time) string {
-	if v := (Input{Now: now, VMStats: stats}).toldOf(); v.Outcome == Hold {
+	in := Input{Now: now, VMStats: stats}
+	if v := in.toldOf(); v.Outcome == Hold {
 		return v.Reason
 	}
 	return ""
@@ -141,7 +142,7 @@ func Transition(stats evidence.VMStats, now time.Time) string {
 func Transitions() []string { return []string{"shutdown", "servicing", "pending_reboot"} }
 
 // orderly holds while the guest may still be busy, and needs an approval afterwards.
-func (in Input) orderly(reason string, since time.Time, format string, args ...any) Verdict {
+func (in *Input) orderly(reason string, since time.Time, format string, args ...any) Verdict {
 	if over := since.Add(guestTransition); in.Now.Before(over) {
 		return hold(reason, over, format, args...)
 	}

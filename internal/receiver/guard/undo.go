@@ -10,7 +10,7 @@ import (
 func undoGuard() Guard {
 	return Guard{
 		ID: "G36", Name: "open transactions", For: ForSQLServer, Check: undo, ByHand: undoByHand,
-		Needs: Input.undoNeeds,
+		Needs: (*Input).undoNeeds,
 		Hint: "check the open transactions (sys.dm_tran_database_transactions); " +
 			"if you can interrupt them, approve the action or run the commands yourself",
 		Problems: map[string]string{
@@ -19,7 +19,7 @@ func undoGuard() Guard {
 	}
 }
 
-func (in Input) undoNeeds() []evidence.Field {
+func (in *Input) undoNeeds() []evidence.Field {
 	return add([]evidence.Field{evidence.FieldProcess}, in.usesHealthReport(), evidence.FieldDiagnostics)
 }
 
@@ -27,7 +27,7 @@ func (in Input) undoNeeds() []evidence.Field {
 // while SQL Server is healthy, because a failed one does not answer. Transactions may have started between that reading and
 // the fault, so that this time is added. Above the policy's max_undo, or if nothing was read in time, an operator has to
 // approve the rung.
-func undo(in Input) Verdict {
+func undo(in *Input) Verdict {
 	if !in.kills() {
 		return pass("%s interrupts no SQL Server that is working", in.Rung)
 	}
@@ -43,7 +43,7 @@ func undo(in Input) Verdict {
 }
 
 // undoByHand is G36 for an action by hand: a long rollback must be confirmed.
-func undoByHand(in Input) Verdict {
+func undoByHand(in *Input) Verdict {
 	if !in.kills() {
 		return pass("%s interrupts no SQL Server that is working", in.Rung)
 	}
@@ -68,7 +68,7 @@ func undoByHand(in Input) Verdict {
 }
 
 // undoOf is undo for one instance, and how long its rollback could take.
-func (in Input) undoOf(instance string) (v Verdict, long time.Duration) {
+func (in *Input) undoOf(instance string) (v Verdict, long time.Duration) {
 	until, before := in.workUntil()
 	limit := in.Policy.Limits.MaxUndo
 	snap, _ := in.last()
@@ -99,7 +99,7 @@ func (in Input) undoOf(instance string) (v Verdict, long time.Duration) {
 
 // endangered lists the instances that the rung would end: the incident's own, or all of the VM if the rung is not about one
 // service.
-func (in Input) endangered() []string {
+func (in *Input) endangered() []string {
 	if in.Rung.Kind() == config.OnService && in.Subject.Instance != evidence.NoInstance {
 		return []string{in.Subject.Instance}
 	}

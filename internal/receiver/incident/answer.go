@@ -26,10 +26,8 @@ type WorseDatabase struct {
 // worseFor is how long a database counts that may have been taken offline on purpose, as in the alert SQLServerDatabaseWorse.
 const worseFor = 6 * time.Hour
 
-// answer changes what is known of an instance.
-func (vm *VM) answer(instance string, change func(*Answer)) {
-	a := vm.Answers[instance]
-	change(&a)
+// answered replaces what is known of an instance.
+func (vm *VM) answered(instance string, a Answer) {
 	vm.Answers = maps.Clone(vm.Answers)
 	if vm.Answers == nil {
 		vm.Answers = map[string]Answer{}
@@ -39,35 +37,35 @@ func (vm *VM) answer(instance string, change func(*Answer)) {
 
 // loggedIn adds a login.
 func (vm *VM) loggedIn(instance string, l evidence.Reading[evidence.Login]) {
-	if instance == evidence.NoInstance || !l.At.After(vm.Answers[instance].Login.At) {
+	a := vm.Answers[instance]
+	if instance == evidence.NoInstance || !l.At.After(a.Login.At) {
 		return
 	}
-	vm.answer(instance, func(a *Answer) {
-		a.Login = l
-		a.Login.Value = evidence.Login{Up: l.Value.Up, Reason: l.Value.Reason, ErrorNumber: l.Value.ErrorNumber}
-		if l.Known() && l.Value.Up {
-			a.Up = l.At
-		}
-	})
+	a.Login = l
+	a.Login.Value = evidence.Login{Up: l.Value.Up, Reason: l.Value.Reason, ErrorNumber: l.Value.ErrorNumber}
+	if l.Known() && l.Value.Up {
+		a.Up = l.At
+	}
+	vm.answered(instance, a)
 }
 
 // databases adds the states of an instance's databases. Those that are online may be missing.
 func (vm *VM) databases(instance string, states map[string]string, restores bool, at time.Time) {
 	healthy := vm.Identity.Baseline[instance].Databases
-	vm.answer(instance, func(a *Answer) {
-		worse := map[string]WorseDatabase{}
-		for name, state := range states {
-			db, known := a.Worse[name]
-			if db.State = state; !known {
-				db.Since = at
-			}
-			wanted := state == "RESTORING" && restores || !known && healthy[name] != online || at.Sub(db.Since) > worseFor
-			if state != online && (neverWanted[state] || !wanted) {
-				worse[name] = db
-			}
+	a := vm.Answers[instance]
+	worse := map[string]WorseDatabase{}
+	for name, state := range states {
+		db, known := a.Worse[name]
+		if db.State = state; !known {
+			db.Since = at
 		}
-		a.Worse, a.DatabasesAt = worse, at
-	})
+		wanted := state == "RESTORING" && restores || !known && healthy[name] != online || at.Sub(db.Since) > worseFor
+		if state != online && (neverWanted[state] || !wanted) {
+			worse[name] = db
+		}
+	}
+	a.Worse, a.DatabasesAt = worse, at
+	vm.answered(instance, a)
 }
 
 // The states of a database (learn.microsoft.com, "Database states"). Administrators set the others, or a restore does.

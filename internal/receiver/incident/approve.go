@@ -72,7 +72,7 @@ func planHash(i *Incident, rung remedy.Rung, owner string, commands []remedy.Com
 }
 
 // hashNow is the hash of a plan; empty if there is none.
-func (st *stepper) hashNow(i *Incident, in guard.Input, plan *draft) string {
+func (st *stepper) hashNow(i *Incident, in *guard.Input, plan *draft) string {
 	commands, err := plan.commands()
 	if err != nil {
 		return ""
@@ -81,7 +81,7 @@ func (st *stepper) hashNow(i *Incident, in guard.Input, plan *draft) string {
 }
 
 // offer makes the plan available for approval, if there is one.
-func (st *stepper) offer(i *Incident, in guard.Input, plan *draft) {
+func (st *stepper) offer(i *Incident, in *guard.Input, plan *draft) {
 	if guard.Any(i.Verdicts, guard.NotApprovable) {
 		return
 	}

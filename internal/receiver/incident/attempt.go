@@ -77,7 +77,7 @@ func (i *Incident) dropAttempt() {
 const stallBound = 10 * time.Minute
 
 // plan writes the commands of the rung down. Nothing of it has begun yet.
-func (st *stepper) plan(i *Incident, in guard.Input, snap *evidence.Snapshot, plan *draft) {
+func (st *stepper) plan(i *Incident, in *guard.Input, snap *evidence.Snapshot, plan *draft) {
 	cmds, err := plan.commands()
 	if err != nil && i.ByHand != nil {
 		st.notStarted(i, "cannot plan the action: "+err.Error())

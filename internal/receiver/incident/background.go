@@ -110,7 +110,6 @@ func (b *Background) Due(s *State, now time.Time) (ask []Effect, next time.Time)
 			ask = append(ask, PollCluster{Cluster: name})
 		}
 	}
-	st := &stepper{s: *s, now: now, work: map[string]*Incident{}}
 	for id, vm := range s.VMs.byID.all() {
 		id := evidence.VM(id)
 		inventoried, ok := s.inventory(id)
@@ -119,13 +118,14 @@ func (b *Background) Due(s *State, now time.Time) (ask []Effect, next time.Time)
 		}
 		c := b.of(id)
 		if due(&c[pollingVM], vm.pollEvery(c[pollingVM].last, interval), s.Started) {
-			ask = append(ask, st.senseOf(id, vm, inventoried))
+			ask = append(ask, (&stepper{s: *s, now: now}).senseOf(id, vm, inventoried))
 		}
 		first := time.Time{} // computed only if it counts: this runs for each VM after each answer
 		if c[rehearsing] == (chore{}) {
 			first = s.firstRehearsal(id)
 		}
 		if due(&c[rehearsing], rehearseEvery, first) {
+			st := &stepper{s: *s, now: now}
 			ask = append(ask, DryRun{VM: id, Queries: func() []evidence.Query { return st.dryRunQueries(id, inventoried) }})
 		}
 		if c[proving].asked || s.busy(id) { // an incident is being handled, and a healthy VM looks different meanwhile
@@ -185,7 +185,7 @@ func (st *stepper) senseOf(id evidence.VM, vm *VM, inventoried *config.VirtualMa
 		query.EventsSince = st.now.Add(-senseEvents)
 	}
 	query.Fields = []evidence.Field{evidence.FieldHost}
-	if _, lost := vm.early[evidence.NoInstance]; !lost && len(st.openOf(id, (*Incident).lifeless)) == 0 {
+	if _, lost := vm.early[evidence.NoInstance]; !lost && !st.hasOpen(id, (*Incident).lifeless) {
 		query.Fields = append(query.Fields, evidence.FieldGuest)
 	}
 	if o := st.s.Clusters[id.Cluster].Owners[inventoried.GroupName()]; len(o) > 0 {

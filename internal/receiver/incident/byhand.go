@@ -157,7 +157,7 @@ func (st *stepper) prevented(subject evidence.Subject, e Requested) (why, other 
 func (st *stepper) withoutReadings(i *Incident) []guard.Verdict {
 	in := st.input(i)
 	in.Snapshots = nil
-	return slices.DeleteFunc(guard.Evaluate(in), guard.Verdict.Unread)
+	return slices.DeleteFunc(guard.Evaluate(*in), guard.Verdict.Unread)
 }
 
 // handled reports whether an action by hand is in progress: until SQL Server is healthy after it.
@@ -167,7 +167,7 @@ func (i *Incident) handled() bool { return i.ByHand != nil && i.pending() && i.H
 func (st *stepper) confirmByHand(i *Incident, snap *evidence.Snapshot) {
 	in := st.input(i)
 	before := i.Verdicts
-	i.Verdicts = guard.Evaluate(in)
+	i.Verdicts = guard.Evaluate(*in)
 	v, stopped := guard.Decide(i.Verdicts)
 	late := st.now.Sub(i.OpenedAt) > startBound
 	switch {
@@ -241,7 +241,7 @@ func (s State) Toward(vm evidence.VM, a ManualAction, node string, now time.Time
 	if a.Rung != remedy.LiveMigrate || a.read == nil || a.Blocked != nil || node == "" || strings.EqualFold(node, a.To) {
 		return a
 	}
-	st := &stepper{s: s, now: now, work: map[string]*Incident{}}
+	st := &stepper{s: s, now: now}
 	i := st.handIncident(evidence.Subject{VM: vm, Instance: a.Instance, Fault: evidence.Planned}, Requested{Rung: a.Rung, To: node})
 	i.Snapshots = []*evidence.Snapshot{a.read}
 	st.planManual(&a, i, st.input(i), a.read)
@@ -261,7 +261,7 @@ func (s State) ManualActions(vm evidence.VM, now time.Time) []ManualAction {
 	if !ok {
 		return nil
 	}
-	st := &stepper{s: s, now: now, work: map[string]*Incident{}}
+	st := &stepper{s: s, now: now}
 	list := slices.Clone(s.VMs.of(vm).Readiness.manual)
 	if len(list) == 0 {
 		eachManual(inventoried, 1, func(_ int, instance string, rung remedy.Rung) {
@@ -339,7 +339,7 @@ func (st *stepper) manualAction(subject evidence.Subject, rung remedy.Rung, snap
 	in := st.input(i)
 	a := ManualAction{Rung: rung, Instance: subject.Instance, ReadAt: st.now}
 	var rest []guard.Verdict
-	for _, v := range guard.Evaluate(in) {
+	for _, v := range guard.Evaluate(*in) {
 		if len(v.Confirm) > 0 {
 			if !v.Means(guard.Paused) { // a pause or a takeover may end before the next check: renew adds them
 				a.Confirm = append(a.Confirm, v.Confirm...)
@@ -370,7 +370,7 @@ func placed(snap *evidence.Snapshot) *evidence.Snapshot {
 }
 
 // planManual adds to an action by hand what would be sent, and its effect.
-func (st *stepper) planManual(a *ManualAction, i *Incident, in guard.Input, snap *evidence.Snapshot) {
+func (st *stepper) planManual(a *ManualAction, i *Incident, in *guard.Input, snap *evidence.Snapshot) {
 	plan := st.draft(i, in, snap)
 	commands, err := plan.commands()
 	a.To, a.Nodes, a.Commands = plan.to, plan.nodes, []string{}

@@ -106,8 +106,8 @@ func Slim(s State, e Event) Event {
 		return e
 	case ReadDone:
 		i, _ := s.Incidents.Get(e.Incident)
-		if vm, ok := s.inventory(i.VM); ok {
-			e.Snapshot = *trimmed(&e.Snapshot, vm.GroupName())
+		if vm, ok := s.inventory(i.VM); ok && e.Snapshot != nil {
+			e.Snapshot = trimmed(e.Snapshot, vm.GroupName())
 		}
 		return e
 	case Sampled:

@@ -54,8 +54,8 @@ type ReadDone struct {
 	At
 	Incident string
 	AskID    uint64
-	Snapshot evidence.Snapshot      `json:"Round"` // in recordings since 0.1.0
-	Bundle   evidence.Bundle        // for Capture, instead of Round
+	Snapshot *evidence.Snapshot     `json:"Round,omitempty"` // in recordings since 0.1.0; it is kept, and must not be changed
+	Bundle   *evidence.Bundle       `json:",omitempty"`      // for Capture, instead of Snapshot
 	Lab      evidence.Reading[bool] // if Identify was set
 }
 

@@ -84,15 +84,12 @@ func (st *stepper) expire() {
 		if r := st.s.Config.Receiver.Retention; st.now.Sub(m.at) <= r.Closed && count <= r.ClosedCount && bytes <= r.ClosedBytes {
 			break
 		}
-		i, touched := st.work[m.id] // it has what migrate moved into it
-		if !touched {
-			i, _ = st.s.Incidents.byID.get(name(m.id))
-		}
+		i := st.peek(m.id) // a working copy has what migrate moved into it
 		if i.counts(st.now) {
 			continue
 		}
 		st.s.Incidents = st.s.Incidents.Without(i.ID)
-		delete(st.work, i.ID)
+		st.work = slices.DeleteFunc(st.work, func(j *Incident) bool { return j == i })
 		st.emit(Delete{Key: ledger.Key("incident", i.ID)})
 		for _, n := range i.Kept {
 			st.emit(Delete{Key: bundleKey(i, n)})

@@ -10,7 +10,7 @@ import (
 
 // PlanRung plans an action of an incident as if every guard had passed, to test what follows the decision.
 func PlanRung(s State, id string, rung remedy.Rung, snap *evidence.Snapshot, now time.Time) (State, []Effect) {
-	st := &stepper{s: s, now: now, work: map[string]*Incident{}}
+	st := &stepper{s: s, now: now}
 	i, _ := st.incident(id)
 	i.Ladder, i.Rung = []remedy.Rung{rung}, 0
 	i.Snapshots = append(slices.Clip(i.Snapshots), snap)

@@ -76,7 +76,7 @@ func (f *fleet) step(e incident.Event) {
 			f.decided++
 			r := f.round
 			r.Started, r.Finished = f.now, f.now
-			f.step(incident.ReadDone{At: incident.At(f.now), Incident: e.Incident, AskID: e.AskID, Snapshot: r})
+			f.step(incident.ReadDone{At: incident.At(f.now), Incident: e.Incident, AskID: e.AskID, Snapshot: &r})
 		case incident.Order:
 			f.commands++
 		}

@@ -111,7 +111,7 @@ func (st *stepper) migrate(old schema2) {
 		if m.Latched != "" {
 			st.incidentOf2(m.Latched, m.vm, evidence.NoInstance).Latches = true
 		}
-		st.setVM(m.vm, st.s.VMs.of(m.vm), true) // its record, without them
+		st.setVM(m.vm, *st.s.VMs.of(m.vm), true) // its record, without them
 	}
 }
 

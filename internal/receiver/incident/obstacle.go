@@ -55,9 +55,9 @@ func (s *State) ServiceRecovery(id evidence.VM, service string, now time.Time) R
 	case first.Kind() == config.OnService && len(vm.SQLServers) > 0:
 		subject.Instance = vm.SQLServers[0].Instance
 	}
-	st := &stepper{s: *s, now: now, work: map[string]*Incident{}}
+	st := &stepper{s: *s, now: now}
 	i := &Incident{Subject: subject, Ladder: []remedy.Rung{first}, OpenedAt: now, Alert: Alert{StartsAt: now}}
-	out.Obstacle, _ = guard.Standing(st.input(i))
+	out.Obstacle, _ = guard.Standing(*st.input(i))
 	if out.Obstacle.Outcome != "" || s.busy(id) { // the last readiness check was before the fault
 		return out
 	}

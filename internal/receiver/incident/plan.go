@@ -20,14 +20,14 @@ type draft struct {
 	err   error
 }
 
-func (st *stepper) draft(i *Incident, in guard.Input, snap *evidence.Snapshot) *draft {
+func (st *stepper) draft(i *Incident, in *guard.Input, snap *evidence.Snapshot) *draft {
 	return &draft{rung: in.Rung, from: func() (c remedy.Case, nodes []guard.Candidate) {
 		c = remedy.Case{
 			Subject: i.Subject, Service: in.Service, Computer: in.Identity.Binding.ComputerName, Snapshot: *snap,
 			Owner: st.owner(i), VMID: in.Identity.Binding.VMID, Group: in.Group, Baseline: in.Identity.Baseline[i.Instance],
 		}
 		if in.Rung.Kind() == config.OnNode {
-			c.Destination, nodes, _ = guard.Destination(in)
+			c.Destination, nodes, _ = guard.Destination(*in)
 		}
 		return c, nodes
 	}}
@@ -51,7 +51,7 @@ func (d *draft) explain(i *Incident) {
 }
 
 // proposal lists what an operator would type instead.
-func proposal(in guard.Input, plan *draft) []string {
+func proposal(in *guard.Input, plan *draft) []string {
 	commands, err := plan.commands()
 	if err != nil {
 		return remedy.Propose(in.Rung, in.Subject.Cluster, in.Group, in.Identity.Binding.VMID)

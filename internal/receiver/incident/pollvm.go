@@ -69,7 +69,7 @@ func (st *stepper) vmPolled(e VMPolled) {
 // broken forgets the backup, restore or recovery of a SQL Server whose process has ended. It is over, so that another
 // instance in the same VM no longer waits for it (G35).
 func (st *stepper) broken(i *Incident, r *evidence.Snapshot) {
-	vm := st.s.VMs.of(i.VM)
+	vm := *st.s.VMs.of(i.VM)
 	w := vm.VMStats.Work[i.Instance]
 	own := r.Guest.Known() && strings.EqualFold(r.Guest.Value.ComputerName, vm.Identity.Binding.ComputerName)
 	if !own || !guard.ProcessDead(r) || r.Started.Before(w.At) || !w.Value.Backup && !w.Value.Restore && !w.Value.Recovering {

@@ -37,7 +37,7 @@ func Restore(cfg *config.Config, records []Record, epoch uint64, now time.Time) 
 			return State{}, nil, fmt.Errorf("ledger record %s: %w", r.Key, err)
 		}
 	}
-	st := &stepper{s: s, now: now, work: map[string]*Incident{}}
+	st := &stepper{s: s, now: now}
 	st.audit(nil, audit.Entry{Event: "receiver started"})
 	st.migrate(old)
 	st.setBack()

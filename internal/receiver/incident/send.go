@@ -72,6 +72,7 @@ func (st *stepper) send(i *Incident, snap *evidence.Snapshot, lab evidence.Readi
 	in := st.input(i)
 	in.Service = cmp.Or(st.serviceOf(i, a.Command), in.Service)
 	// Which VM runs Hypervigil does not change within the minute that a plan may wait, and a name server may be slow.
+	snap = new(*snap) // the event's own must not be changed
 	for _, r := range i.Snapshots {
 		if !r.Own.At.IsZero() {
 			snap.Own = r.Own
@@ -82,10 +83,10 @@ func (st *stepper) send(i *Incident, snap *evidence.Snapshot, lab evidence.Readi
 		in.Lab = lab.Known() && lab.Value
 	}
 	in.StoppedByUs, in.Begun = slices.Contains(i.stopped(), in.Service), i.underway()
-	i.inFlight(&in, a)
-	v := guard.Revalidate(in, a.Command, a.Owner)
+	i.inFlight(in, a)
+	v := guard.Revalidate(*in, a.Command, a.Owner)
 	if !i.underway() {
-		f, no := guard.Forbidden(in)
+		f, no := guard.Forbidden(*in)
 		if no && !f.Unread() {
 			st.rollback(i, f.Because())
 			return

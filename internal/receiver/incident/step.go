@@ -16,7 +16,7 @@ import (
 
 // Step makes every decision. It is pure: the same state and event always give the same result, and neither is changed.
 func Step(s State, e Event) (State, []Effect) {
-	st := &stepper{s: s, now: e.at(), work: map[string]*Incident{}}
+	st := &stepper{s: s, now: e.at()}
 	switch e := e.(type) {
 	case Notified:
 		st.notified(e)
@@ -77,80 +77,21 @@ type stepper struct {
 	effects []Effect
 	entries []audit.Entry // of this step, for the audit record
 
-	work map[string]*Incident // copies of the touched incidents
+	work copies
 }
 
 func (st *stepper) emit(e Effect) { st.effects = append(st.effects, e) }
-
-// incident is a working copy of an incident.
-func (st *stepper) incident(id string) (*Incident, bool) {
-	if i, ok := st.work[id]; ok {
-		return i, true
-	}
-	i, ok := st.s.Incidents.Get(id)
-	if !ok {
-		return nil, false
-	}
-	return st.adopt(i), true
-}
-
-// adopt makes a working copy. Slices whose elements are changed in place are cloned; the others are only appended to or
-// replaced.
-func (st *stepper) adopt(i Incident) *Incident {
-	i.Actions, i.Attempts = slices.Clone(i.Actions), slices.Clone(i.Attempts)
-	i.Timeline = slices.Clip(i.Timeline)
-	i.Snapshots = slices.Clip(i.Snapshots)
-	i.Verdicts = slices.Clip(i.Verdicts)
-	i.Approvals = slices.Clone(i.Approvals)
-	st.work[i.ID] = &i
-	return &i
-}
-
-// open lists working copies of all matching open incidents, oldest first. It looks at every one; for a single VM use openOf.
-// match may read an incident but not keep it.
-func (st *stepper) open(match func(*Incident) bool) []*Incident {
-	var open []*Incident
-	for m := range st.s.Incidents.open.all() {
-		open = st.matching(open, m.id, match)
-	}
-	return open
-}
-
-// openOf lists working copies of a VM's matching open incidents, oldest first. Others are not copied.
-func (st *stepper) openOf(vm evidence.VM, match func(*Incident) bool) []*Incident {
-	var open []*Incident
-	ids, _ := st.s.Incidents.of.get(machine(vm))
-	for _, id := range ids {
-		open = st.matching(open, id, match)
-	}
-	return open
-}
-
-// matching adds a working copy of an incident of the state, if it is open and matches.
-func (st *stepper) matching(open []*Incident, id string, match func(*Incident) bool) []*Incident {
-	i, touched := st.work[id]
-	if !touched {
-		i, _ = st.s.Incidents.byID.get(name(id))
-	}
-	switch {
-	case i.Closed() || !match(i):
-		return open
-	case touched:
-		return append(open, i)
-	}
-	return append(open, st.adopt(*i))
-}
 
 // past lists the attempts of an incident's cluster. Another incident's may have changed in this step.
 func (st *stepper) past(i *Incident) []guard.Attempt {
 	var list []guard.Attempt
 	for _, p := range st.s.Incidents.past(i.Cluster) {
-		if _, touched := st.work[p.Incident]; !touched {
+		if !st.work.has(p.Incident) {
 			list = append(list, p)
 		}
 	}
-	for _, id := range sortedKeys(st.work) {
-		if j := st.work[id]; j.Cluster == i.Cluster {
+	for _, j := range st.work {
+		if j.Cluster == i.Cluster {
 			list = append(list, j.past()...)
 		}
 	}
@@ -160,13 +101,13 @@ func (st *stepper) past(i *Incident) []guard.Attempt {
 // latched is the incident that blocks the subject of another one (G14).
 func (st *stepper) latched(i *Incident) string {
 	vm, service := i.VM, i.otherService()
-	for _, id := range sortedKeys(st.work) {
-		if j := st.work[id]; j.VM == vm && j.Latches && j.otherService() == service {
-			return id
+	for _, j := range st.work {
+		if j.VM == vm && j.Latches && j.otherService() == service {
+			return j.ID
 		}
 	}
 	id := st.s.Incidents.LatchedService(vm, service)
-	if _, touched := st.work[id]; touched {
+	if st.work.has(id) {
 		return ""
 	}
 	return id
@@ -190,16 +131,15 @@ func (st *stepper) setCluster(name string, c Cluster, stored bool) {
 
 // store writes the working copies back and returns the changed incidents and the next Wake as effects.
 func (st *stepper) store() {
-	for _, id := range sortedKeys(st.work) {
-		i := st.work[id]
-		old, existed := st.s.Incidents.byID.get(name(id))
+	for _, i := range st.work {
+		old, existed := st.s.Incidents.byID.get(name(i.ID))
 		changed := !existed || !old.sameRecord(i)
 		if changed && i.Closed() {
 			i.archive()
 		}
 		st.s.Incidents = st.s.Incidents.with(i)
 		if changed {
-			st.emit(Put{Key: ledger.Key("incident", id), Value: *i})
+			st.emit(Put{Key: ledger.Key("incident", i.ID), Value: *i})
 		}
 	}
 	st.chain()
@@ -288,8 +228,11 @@ func (st *stepper) owners(i *Incident) []guard.Ownership {
 	return st.s.Clusters[i.Cluster].Owners[vm.GroupName()]
 }
 
-// trimmed is a copy of a snapshot whose views contain only one group.
+// trimmed is a snapshot whose views contain only one group: a copy, unless that is so already.
 func trimmed(r *evidence.Snapshot, group string) *evidence.Snapshot {
+	if onlyOf(r, group) {
+		return r
+	}
 	t := *r
 	t.Views = maps.Clone(r.Views)
 	for node, v := range r.Views {
@@ -297,6 +240,17 @@ func trimmed(r *evidence.Snapshot, group string) *evidence.Snapshot {
 		t.Views[node] = v
 	}
 	return &t
+}
+
+// onlyOf reports whether the views of a snapshot contain no other group.
+func onlyOf(r *evidence.Snapshot, group string) bool {
+	for _, v := range r.Views {
+		if slices.ContainsFunc(v.Value.Groups, func(g cluster.Group) bool { return g.Name != group }) ||
+			slices.ContainsFunc(v.Value.Resources, func(r cluster.Resource) bool { return r.Group != group }) {
+			return false
+		}
+	}
+	return true
 }
 
 // trim reduces a view to one group: the views of a large cluster would fill the ledger.

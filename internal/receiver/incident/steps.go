@@ -58,7 +58,7 @@ func (st *stepper) due() {
 		if m.at.After(st.now) {
 			break
 		}
-		if _, touched := st.work[m.id]; !touched {
+		if !st.work.has(m.id) {
 			i, _ := st.incident(m.id)
 			due = append(due, i)
 		}
@@ -114,27 +114,27 @@ func (st *stepper) readDone(e ReadDone) {
 	}
 	if i.AskID != e.AskID || i.Asked == "" {
 		// Nobody needs this answer any more. But if it shows a storm, that still counts.
-		late := e.Snapshot
-		st.recordStorm(i, st.input(i), &late)
+		in := st.input(i)
+		in.Snapshots = []*evidence.Snapshot{orEmpty(e.Snapshot)}
+		st.recordStorm(i, in)
 		return
 	}
 	step := i.Asked
 	i.Asked = ""
-	var snap *evidence.Snapshot
-	if vm, ok := st.s.inventory(i.VM); ok {
-		snap = trimmed(&e.Snapshot, vm.GroupName())
-	} else {
-		whole := e.Snapshot
-		snap = &whole
+	if step == Capture {
+		st.capture(i, *orEmpty(e.Bundle))
+		return
 	}
-	snap.Login = st.recognized(i, snap.Login)
+	snap := st.recognized(i, orEmpty(e.Snapshot))
+	if vm, ok := st.s.inventory(i.VM); ok {
+		snap = trimmed(snap, vm.GroupName())
+	}
 	st.loggedIn(i.VM, st.witness(i), snap.Login)
 	switch step {
 	case Confirm:
 		st.remember(i, snap)
 		st.confirm(i, snap)
-	case Capture:
-		st.capture(i, e.Bundle)
+	case Capture: // see above
 	case Send:
 		st.send(i, snap, e.Lab)
 	case Await:
@@ -149,6 +149,14 @@ func (st *stepper) readDone(e ReadDone) {
 	if snap.Service.Known() && step != Send {
 		i.Service = snap.Service.Value
 	}
+}
+
+// orEmpty stands in for an answer that is missing: a replay with another configuration may have asked for something else.
+func orEmpty[T any](answer *T) *T {
+	if answer == nil {
+		return new(T)
+	}
+	return answer
 }
 
 // remember keeps a snapshot, and what later ones need to know from it.

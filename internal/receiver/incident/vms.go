@@ -46,10 +46,10 @@ func (s VMs) Get(id evidence.VM) (VM, bool) {
 	return *vm, true
 }
 
-// of is what is known of a VM; the zero VM if it is unknown.
-func (s VMs) of(id evidence.VM) VM {
-	vm, _ := s.Get(id)
-	return vm
+// of is what is known of a VM, which must not be changed; the zero VM if it is unknown.
+func (s VMs) of(id evidence.VM) *VM {
+	vm, _ := s.byID.get(machine(id))
+	return orEmpty(vm)
 }
 
 // All yields every virtual machine, in the order of their names.

@@ -254,7 +254,7 @@ func (w *world) crash(down time.Duration) {
 // step handles one event and carries out its effects, records first.
 func (w *world) step(e incident.Event) {
 	w.t.Helper()
-	before := w.watched()
+	before := w.watched(e)
 	switch e.(type) {
 	case incident.Sampled, incident.VMPolled, incident.IdentityVerified, incident.DryRunDone:
 		w.polls.Answered(e)
@@ -263,8 +263,8 @@ func (w *world) step(e incident.Event) {
 	began := time.Now()
 	next, effects := incident.Step(w.state, e)
 	w.spent += time.Since(began)
-	if after := w.watched(); after != before {
-		w.t.Fatalf("Step of a %T changed the state that it was given:\n%s\n%s", e, before, after)
+	if after := w.watched(e); after != before {
+		w.t.Fatalf("Step of a %T changed what it was given:\n%s\n%s", e, before, after)
 	}
 	if w.pure {
 		if err := next.Consistent(); err != nil {
@@ -275,13 +275,13 @@ func (w *world) step(e incident.Event) {
 	w.carryOut(effects)
 }
 
-// watched is everything that the state reports, if the test compares that at every step.
-func (w *world) watched() string {
+// watched is everything that the state and an event report, if the test compares that at every step.
+func (w *world) watched(e incident.Event) string {
 	if !w.pure {
 		return ""
 	}
 	s := w.state
-	b, err := json.Marshal([]any{slices.Collect(s.Incidents.All()), maps.Collect(indexed(s.VMs.All())), s.Clusters, s.Pauses, s.Asks})
+	b, err := json.Marshal([]any{slices.Collect(s.Incidents.All()), maps.Collect(indexed(s.VMs.All())), s.Clusters, s.Pauses, s.Asks, e})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -337,7 +337,7 @@ func (w *world) carryOut(effects []incident.Effect) {
 				took = e.Query.Timeout
 			}
 			w.later(took, func() incident.Event {
-				l := incident.ReadDone{At: incident.At(w.now), Incident: e.Incident, AskID: e.AskID, Snapshot: w.round(e.Query)}
+				l := incident.ReadDone{At: incident.At(w.now), Incident: e.Incident, AskID: e.AskID, Snapshot: new(w.round(e.Query))}
 				l.Snapshot.Started = w.now.Add(-took)
 				if e.Identify {
 					w.identified++
@@ -392,7 +392,7 @@ func (w *world) capture(e incident.Read) {
 		s := evidence.InstanceDiagnostics{Diagnostics: evidence.Reading[[]evidence.Component]{At: began, Value: last}}
 		s.Waits.At, s.Waits.Failure = began, w.Refusal(e.Query.VM.Name, e.Query.Instance)
 		b := evidence.Bundle{Started: began, Finished: w.now, Instances: map[string]evidence.InstanceDiagnostics{e.Query.Instance: s}}
-		return incident.ReadDone{At: incident.At(w.now), Incident: e.Incident, AskID: e.AskID, Bundle: b}
+		return incident.ReadDone{At: incident.At(w.now), Incident: e.Incident, AskID: e.AskID, Bundle: &b}
 	})
 }
 
