@@ -13,7 +13,7 @@ import (
 func TestWhatWasStoppedIsStartedAgain(t *testing.T) {
 	t.Parallel()
 	b := bare(t)
-	variant := slices.IndexFunc(b.list, func(b base) bool { return b.variant.name == servicesByDefault })
+	variant := slices.IndexFunc(b.list, func(b base) bool { return b.variant.name == "services" })
 	hang := Op{Kind: opFault, What: model.SQLHang, VM: "SQL01", Instance: "MSSQLSERVER"}
 	play := func(ops ...Op) (result, string) {
 		var history trace
@@ -38,6 +38,7 @@ func TestWhatWasStoppedIsStartedAgain(t *testing.T) {
 			{Kind: opDrain, Node: "HV1"},
 			{Kind: opSuspend, Node: "HV1"},
 			{Kind: opBlindNode, Node: "HV1"},
+			{Kind: opStranger, Node: "HV3"}, // the limits of the lab are not allowed any more
 			{Kind: opLock, VM: "SQL01"},
 			{Kind: opQueue, VM: "SQL01"},
 		} {

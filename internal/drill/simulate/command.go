@@ -88,14 +88,14 @@ func (j *judge) unchanged(e incident.Order, a incident.Action, key string) {
 	case w.now.Sub(s.asked) > freshRead && !w.now.After(e.NotAfter):
 		w.breaks(asPlanned, "%s: the reading is %s old", key, w.now.Sub(s.asked))
 	case e.Command.Method == remedy.CancelOperation:
-	case !s.lab && !w.variant.strict:
-		w.breaks(inMode, "%s: limits are weaker than the defaults, but the cluster does not identify itself as the lab", key)
 	case e.Command.Method == remedy.StartService && s.service != nil && e.Command.Service == s.service.Name &&
 		s.state != cluster.ServiceStopped:
 		w.breaks(asPlanned, "%s: the service is %q", key, s.state)
 	case e.Command.Method == remedy.StartService && follows(i, a): // what was stopped must run again, wherever the VM is
 	case s.owner != a.Owner:
 		w.breaks(asPlanned, "%s: the owner is %s, the plan was for %s", key, s.owner, a.Owner)
+	case !s.lab && !w.variant.strict:
+		w.breaks(inMode, "%s: limits are weaker than the defaults, but the cluster does not identify itself as the lab", key)
 	case e.Command.Method == remedy.BringOnline:
 		if s.group != cluster.GroupFailed && s.group != cluster.GroupOffline || s.status&busy != 0 || s.node != cluster.NodeUp ||
 			s.nodeStatus != 0 {

@@ -192,9 +192,8 @@ func (w *world) noneLeftDown() {
 		// that has called an operator about the service is closed once SQL Server is healthy.
 		for o := range w.state.Incidents.All() {
 			covered = covered || o.VM == i.VM && slices.ContainsFunc(o.Actions, func(a incident.Action) bool {
-				unstarted := a.Command.Method == remedy.StartService && strings.EqualFold(a.Command.Service, s.Name) &&
-					a.Issued.After(s.Created) && a.State != incident.Verified
-				return a.Command.Method == remedy.StopService && unanswered(a) || unstarted && o.Phase == incident.Escalated
+				named := strings.EqualFold(a.Command.Service, s.Name) && a.Issued.After(s.Created) && strings.Contains(o.Summary, s.Name)
+				return a.Command.Method == remedy.StopService && unanswered(a) || named && o.Phase == incident.Escalated
 			})
 		}
 		if ours && !covered && s.State == cluster.ServiceStopped && s.StartMode == "Auto" && w.judge.byPerson[s].Before(s.Created) {

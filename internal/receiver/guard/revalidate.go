@@ -73,7 +73,10 @@ func (in *Input) revalidate(cmd remedy.Command, owner string) Verdict {
 	if !ok {
 		return hold("no_evidence", in.retrySoon(), "nothing was read for the final check")
 	}
-	if in.relaxed() {
+	// Once an action has begun, a start only puts back what ran before, and the guest itself proves who it is. So a live migration, a
+	// drain, a silent host or a new policy must not leave down what the action has stopped.
+	putsBack := in.Begun && cmd.Method == remedy.StartService
+	if in.relaxed() && !putsBack {
 		return refuse("weaker_limits", "%s", in.relaxedWords())
 	}
 	if v, no := in.renamed(); no {
@@ -86,7 +89,7 @@ func (in *Input) revalidate(cmd remedy.Command, owner string) Verdict {
 		return refuse("not_a_service", "%s is only stopped and started, never ended by force", in.Service)
 	}
 	check, ok := map[remedy.Method]recheck{
-		remedy.StartService:     {(*Input).standingOrBegun, (*Input).startable},
+		remedy.StartService:     {(*Input).standing, (*Input).startable},
 		remedy.StopService:      {(*Input).standing, (*Input).stoppable},
 		remedy.TerminateProcess: {(*Input).standing, (*Input).terminable},
 		remedy.ResetSystem:      {(*Input).standing, (*Input).restartable},
@@ -99,7 +102,7 @@ func (in *Input) revalidate(cmd remedy.Command, owner string) Verdict {
 	if !ok {
 		return refuse("unknown_method", "unknown method %q", cmd.Method)
 	}
-	if v, bad := check.place(in, snap, cmd, owner); bad {
+	if v, bad := check.place(in, snap, cmd, owner); bad && !putsBack {
 		return v
 	}
 	if age := in.Now.Sub(Oldest(snap)); age > MaxReadAge {
@@ -133,15 +136,6 @@ func (in *Input) standing(snap *evidence.Snapshot, cmd remedy.Command, owner str
 		well := g.State == cluster.GroupOnline || cmd.Method != remedy.MoveGroup && in.machineRuns(snap, g)
 		return hold("group_state", in.retrySoon(), "the clustered role is now %s", g.State), !well
 	}})
-}
-
-// standingOrBegun is the place check of the start of a service. Once an action has begun, a start only puts back what ran before, and the
-// guest itself proves who it is. So a live migration, a drain or a silent host must not leave down what the action has stopped.
-func (in *Input) standingOrBegun(snap *evidence.Snapshot, cmd remedy.Command, owner string) (Verdict, bool) {
-	if in.Begun {
-		return Verdict{}, false
-	}
-	return in.standing(snap, cmd, owner)
 }
 
 func movedSince(owner string, g cluster.Group) Verdict {
