@@ -19,7 +19,7 @@ func guestPeer(t *testing.T) *peer {
 	p := newPeer(t)
 	service := func(name, display, state string, pid, exit any) wsmanserver.Instance {
 		return row("Win32_Service", "Name", "Name", name, "DisplayName", display, "State", state, "StartMode", "Auto", "ProcessId", pid,
-			"ExitCode", exit, "ServiceSpecificExitCode", uint32(0), "CheckPoint", uint32(0))
+			"ExitCode", exit, "ServiceSpecificExitCode", uint32(0), "CheckPoint", uint32(0), "SystemName", "SQL01")
 	}
 	p.set(nsWindows, "Win32_Service",
 		service("MSSQLSERVER", "SQL Server (MSSQLSERVER)", "Stopped", uint32(0), uint32(1067)),
@@ -40,7 +40,8 @@ func TestServices(t *testing.T) {
 	t.Parallel()
 	g := guestPeer(t).guest(t)
 	s, err := g.Service(t.Context(), "MSSQLSERVER")
-	if d := cmp.Diff(Service{Name: "MSSQLSERVER", State: ServiceStopped, StartMode: "Auto", ExitCode: 1067}, s); err != nil || d != "" {
+	want := Service{Name: "MSSQLSERVER", State: ServiceStopped, StartMode: "Auto", ExitCode: 1067, Computer: "SQL01"}
+	if d := cmp.Diff(want, s); err != nil || d != "" {
 		t.Errorf("Service, %v (-want +got):\n%s", err, d)
 	}
 	if _, err := g.Service(t.Context(), "None"); !errors.Is(err, ErrNotFound) {
@@ -66,7 +67,7 @@ func TestServiceWithoutExitCodeIsAnError(t *testing.T) {
 	t.Parallel()
 	p := guestPeer(t)
 	p.set(nsWindows, "Win32_Service", row("Win32_Service", "Name", "Name", "MSSQLSERVER", "DisplayName", "x", "State", "Stopped", "StartMode", "Auto",
-		"ProcessId", uint32(0), "ExitCode", nil, "ServiceSpecificExitCode", nil, "CheckPoint", nil))
+		"ProcessId", uint32(0), "ExitCode", nil, "ServiceSpecificExitCode", nil, "CheckPoint", nil, "SystemName", nil))
 	if s, err := p.guest(t).Service(t.Context(), "MSSQLSERVER"); Reason(err) != dial.Protocol {
 		t.Errorf("Service = %+v, %v: no exit code must not read as a clean stop", s, err)
 	}
@@ -76,8 +77,8 @@ func TestDependents(t *testing.T) {
 	t.Parallel()
 	got, err := guestPeer(t).guest(t).Dependents(t.Context(), "MSSQLSERVER")
 	want := []Service{
-		{Name: "Reporter", State: ServiceRunning, StartMode: "Auto", ProcessID: 2100},
-		{Name: "SQLSERVERAGENT", State: ServiceRunning, StartMode: "Auto", ProcessID: 2000},
+		{Name: "Reporter", State: ServiceRunning, StartMode: "Auto", ProcessID: 2100, Computer: "SQL01"},
+		{Name: "SQLSERVERAGENT", State: ServiceRunning, StartMode: "Auto", ProcessID: 2000, Computer: "SQL01"},
 	}
 	if d := cmp.Diff(want, got); err != nil || d != "" {
 		t.Errorf("Dependents, %v (-want +got):\n%s", err, d)

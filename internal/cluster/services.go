@@ -10,7 +10,8 @@ import (
 )
 
 // selectServices reads Win32_Service.
-const selectServices = "SELECT Name, State, StartMode, ProcessId, ExitCode, ServiceSpecificExitCode, CheckPoint FROM Win32_Service"
+const selectServices = "SELECT Name, State, StartMode, ProcessId, ExitCode, ServiceSpecificExitCode, CheckPoint, SystemName " +
+	"FROM Win32_Service"
 
 // mostNamed is the maximum number of services to query one by one. Windows responds immediately for a name, but takes long to list all
 // services.
@@ -52,7 +53,7 @@ func (m *machine) services(ctx context.Context, where string) ([]Service, error)
 		return Service{
 			Name: f.mustText("Name"), State: ServiceState(f.mustText("State")), StartMode: f.text("StartMode"),
 			ProcessID: f.uint32("ProcessId"), ExitCode: f.mustUint32("ExitCode"), SpecificCode: f.uint32("ServiceSpecificExitCode"),
-			CheckPoint: f.uint32("CheckPoint"),
+			CheckPoint: f.uint32("CheckPoint"), Computer: f.text("SystemName"),
 		}
 	})
 }

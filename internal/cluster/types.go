@@ -301,6 +301,7 @@ type Service struct {
 	ExitCode     uint32       `json:"exit_code"`
 	SpecificCode uint32       `json:"service_specific_exit_code"`
 	CheckPoint   uint32       `json:"checkpoint,omitempty"` // increases while it makes progress with its start or stop
+	Computer     string       `json:"computer,omitempty"`   // that has answered (SystemName); empty if unknown
 }
 
 // Process is Win32_Process. ID 0 means that the process does not exist.

@@ -56,7 +56,7 @@ func hostClasses(node string) map[string]class {
 				if name == "ClusSvc" && !m.Node(node).Clustering {
 					s.State, s.PID = cluster.ServiceStopped, 0
 				}
-				return service(s)
+				return service(node, s)
 			})
 		}},
 		"Win32_Process":          {"Handle", always(process(400, "vmms.exe", time.Time{}, 0))},
@@ -178,7 +178,9 @@ func guestClasses(vm string) map[string]class {
 				return row{"DeviceID", v.MountPoint, "Name", v.MountPoint, "Capacity", uint64(v.Size), "FreeSpace", uint64(v.Free)}
 			})
 		}},
-		"Win32_Service": {"Name", func(m *model.Model) []row { return each(m.VM(vm).Services, service) }},
+		"Win32_Service": {"Name", func(m *model.Model) []row {
+			return each(m.VM(vm).Services, func(s *model.Service) row { return service(m.VM(vm).Computer, s) })
+		}},
 		"Win32_Process": {"Handle", func(m *model.Model) []row {
 			v := m.VM(vm)
 			rows := each(v.Services, func(s *model.Service) row {
@@ -238,10 +240,10 @@ func computer(name string) row {
 	return row{"Name", name, "DNSHostName", name, "Domain", model.Domain, "PartOfDomain", true}
 }
 
-func service(s *model.Service) row {
+func service(computer string, s *model.Service) row {
 	return row{
 		"Name", s.Name, "DisplayName", s.Display, "State", string(s.State), "StartMode", s.StartMode, "ProcessId", s.PID,
-		"ExitCode", s.ExitCode, "ServiceSpecificExitCode", 0, "CheckPoint", 0,
+		"ExitCode", s.ExitCode, "ServiceSpecificExitCode", 0, "CheckPoint", 0, "SystemName", computer,
 	}
 }
 

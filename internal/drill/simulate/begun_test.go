@@ -1,8 +1,10 @@
 package simulate
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -21,6 +23,9 @@ func TestWhatWasStoppedIsStartedAgain(t *testing.T) {
 		return r, history.String()
 	}
 	_, undisturbed := play(hang)
+	if want := regexp.MustCompile(`SQLSERVERAGENT\S+ healed: Recovered by an action for another fault`); !want.MatchString(undisturbed) {
+		t.Errorf("want %s in\n%s", want, undisturbed)
+	}
 	for command, started := range map[string]string{
 		`StopService \S+ SQLSERVERAGENT`: "SQLSERVERAGENT",
 		`Terminate`:                      "MSSQLSERVER",
@@ -33,16 +38,23 @@ func TestWhatWasStoppedIsStartedAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		const leftDown = "may have terminated SQL Server, and could not start it"
+		_, told := play(hang, Op{Kind: opBlindGuest, VM: "SQL01", At: executed + time.Millisecond, For: 4 * time.Minute})
+		if strings.Contains(told, leftDown) != (started == "MSSQLSERVER") {
+			t.Errorf("the guest stays silent after %s: want %q only after the end of the process:\n%s", command, leftDown, told)
+		}
 		for _, o := range []Op{
 			{Kind: opMigrate, VM: "SQL01", Node: "HV3"},
 			{Kind: opDrain, Node: "HV1"},
 			{Kind: opSuspend, Node: "HV1"},
 			{Kind: opBlindNode, Node: "HV1"},
 			{Kind: opStranger, Node: "HV3"}, // the limits of the lab are not allowed any more
+			{Kind: opBlindGuest, VM: "SQL01", For: 100 * time.Second},
+			{Kind: opSwap, VM: "SQL01", What: "SQL02", For: 30 * time.Second},
 			{Kind: opLock, VM: "SQL01"},
 			{Kind: opQueue, VM: "SQL01"},
 		} {
-			o.At, o.For = executed+time.Millisecond, 4*time.Minute
+			o.At, o.For = executed+time.Millisecond, cmp.Or(o.For, 4*time.Minute)
 			r, told := play(hang, o)
 			want := regexp.MustCompile(`executed: Win32_Service\.StartService hv-lab/SQL01 ` + started + `: 0`)
 			if len(r.violations) > 0 || !want.MatchString(told) {

@@ -17,7 +17,7 @@ import (
 // may be forgotten, and no approval may last longer.
 
 // ownTime matches the JSON members that are the receiver's own times in the records of incidents, pauses, clusters and the dead-man's
-// switch. The last of these is only a time, without a member.
+// switch. The empty name matches a record that is only a time.
 var ownTime = regexp.MustCompile(`^(at|since|until|started|ended|made|expires|used|brake|next|[a-z]+_(at|since)|)$`)
 
 // ahead moves the receiver's own times in a record. Those of other clocks stay.

@@ -84,7 +84,9 @@ func (j *judge) unchanged(e incident.Order, a incident.Action, key string) {
 		j.meant(e, a, s, key)
 	}
 	const busy = busyGroup | cluster.GroupLocked
-	switch {
+	switch spec, _ := e.Command.Method.Spec(); {
+	case spec.Target == remedy.Guest && !s.bound:
+		w.breaks(rightMachine, "%s: the guest's address leads to another VM", key)
 	case w.now.Sub(s.asked) > freshRead && !w.now.After(e.NotAfter):
 		w.breaks(asPlanned, "%s: the reading is %s old", key, w.now.Sub(s.asked))
 	case e.Command.Method == remedy.CancelOperation:

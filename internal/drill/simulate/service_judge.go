@@ -192,7 +192,8 @@ func (w *world) noneLeftDown() {
 		// that has called an operator about the service is closed once SQL Server is healthy.
 		for o := range w.state.Incidents.All() {
 			covered = covered || o.VM == i.VM && slices.ContainsFunc(o.Actions, func(a incident.Action) bool {
-				named := strings.EqualFold(a.Command.Service, s.Name) && a.Issued.After(s.Created) && strings.Contains(o.Summary, s.Name)
+				named := strings.EqualFold(a.Command.Service, s.Name) && a.Issued.After(s.Created) &&
+					strings.Contains(o.Summary, s.Name) && strings.Contains(o.Summary, "did not start again")
 				return a.Command.Method == remedy.StopService && unanswered(a) || named && o.Phase == incident.Escalated
 			})
 		}

@@ -491,6 +491,13 @@ func TestRevalidate(t *testing.T) {
 			latest(func(r *evidence.Snapshot) { r.Service.Value.ExitCode = 0 })(in)
 		}, guard.Refuse, "stopped"},
 		{"a process with the same PID and another birth", kill, "HV1", latest(func(r *evidence.Snapshot) { r.Process = known(cluster.Process{ID: 7, Created: now}) }), guard.Refuse, "gone"},
+		{"the owner moved after the first command", start, "HV2", func(in *guard.Input) { in.Begun = true }, guard.Pass, ""},
+		{"the same before a stop", stop, "HV2", func(in *guard.Input) { in.Begun = true }, guard.Refuse, "moved"},
+		{"another computer answers", start, "HV1", func(in *guard.Input) {
+			in.Begun = true
+			latest(func(r *evidence.Snapshot) { r.Service.Value.Computer = "SQL02" })(in)
+		}, guard.Hold, "other_machine"},
+		{"the right one answers", start, "HV1", latest(func(r *evidence.Snapshot) { r.Service.Value.Computer = "sql01" }), guard.Pass, ""},
 		{"a method nobody knows", remedy.Command{Method: "Msvm_ComputerSystem.Format"}, "HV1", func(*guard.Input) {}, guard.Refuse, "unknown_method"},
 	}
 	for _, tt := range tests {

@@ -73,13 +73,16 @@ func (in *Input) revalidate(cmd remedy.Command, owner string) Verdict {
 	if !ok {
 		return hold("no_evidence", in.retrySoon(), "nothing was read for the final check")
 	}
-	// Once an action has begun, a start only puts back what ran before, and the guest itself proves who it is. So a live migration, a
-	// drain, a silent host or a new policy must not leave down what the action has stopped.
+	// Once an action has begun, a start only puts back what ran before. A live migration, a drain, a silent host or weaker limits must not
+	// leave that down.
 	putsBack := in.Begun && cmd.Method == remedy.StartService
 	if in.relaxed() && !putsBack {
 		return refuse("weaker_limits", "%s", in.relaxedWords())
 	}
 	if v, no := in.renamed(); no {
+		return v
+	}
+	if v, other := in.otherComputer(snap, cmd); other {
 		return v
 	}
 	if in.class().Starved && !spares(cmd) {
@@ -109,6 +112,17 @@ func (in *Input) revalidate(cmd remedy.Command, owner string) Verdict {
 		return hold("stale", in.Now, "the readings are too old to act on: %s (limit %d ms)", in.ago(snap), MaxReadAge.Milliseconds())
 	}
 	return check.subject(in, snap, cmd)
+}
+
+// otherComputer holds a command to the guest while another computer answers at its address than the one that was verified (G33). The
+// second result is false if it is the right one, or if the answer names none.
+func (in *Input) otherComputer(snap *evidence.Snapshot, cmd remedy.Command) (Verdict, bool) {
+	answered, proven := snap.Service.Value.Computer, in.Identity.Binding.ComputerName
+	if spec, _ := cmd.Method.Spec(); spec.Target != remedy.Guest || answered == "" || cluster.SameComputer(answered, proven) {
+		return Verdict{}, false
+	}
+	return hold("other_machine", in.retrySoon(), "computer %s answers at the guest's address instead of %s", answered, proven).
+		withHint("correct the address in hypervigil.yml or in DNS"), true
 }
 
 // recheck is what G9 checks for one method. A command with a method that has none is never sent.

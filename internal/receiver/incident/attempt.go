@@ -252,13 +252,16 @@ func (a Action) cameSecond() bool {
 	return code == cluster.ServiceCannotAccept || code == cluster.ServiceNotActive
 }
 
-// undoable lists the planned starts of services that the rung stopped. If SQL Server itself could not be started, neither can
-// those that depend on it.
+// undoable lists the planned starts of services that the rung stopped or terminated. If SQL Server itself could not be started,
+// neither can those that depend on it.
 func (st *stepper) undoable(i *Incident, failed *Action) []int {
 	if failed.Command.Method == remedy.StartService && failed.Command.Service == st.serviceOf(i, failed.Command) {
 		return nil
 	}
 	down := i.stopped()
+	if kill, ok := i.terminated(); ok {
+		down = append(down, st.serviceOf(i, kill))
+	}
 	var list []int
 	for n, a := range i.Actions {
 		if a.State == Planned && a.Command.Method == remedy.StartService && slices.Contains(down, a.Command.Service) {
@@ -266,6 +269,24 @@ func (st *stepper) undoable(i *Incident, failed *Action) []int {
 		}
 	}
 	return list
+}
+
+// terminated finds the command of the present rung that has ended the process of SQL Server, or may have.
+func (i *Incident) terminated() (remedy.Command, bool) {
+	for _, a := range i.present() {
+		if a.Command.Method == remedy.TerminateProcess && a.mayHaveLeft() {
+			return a.Command, true
+		}
+	}
+	return remedy.Command{}, false
+}
+
+// leftDown reports whether the present rung may have terminated SQL Server, and could not even send its start.
+func (st *stepper) leftDown(i *Incident) bool {
+	kill, ok := i.terminated()
+	return ok && slices.ContainsFunc(i.present(), func(a Action) bool {
+		return a.Command.Service == st.serviceOf(i, kill) && a.State == Failed && !a.mayHaveLeft()
+	})
 }
 
 // fail ends the rung. What it stopped is started first, the rest of the plan is dropped, and then the VM is latched until an
@@ -293,7 +314,11 @@ func (st *stepper) fail(i *Incident, a *Action, cause remedy.Cause, why string) 
 	i.dropPlanned(st.now, "an earlier command of the action failed", back...)
 	if len(back) > 0 {
 		i.Next = st.now
-		st.timeline(i, "undo", "starting the stopped services again: "+strings.Join(i.stopped(), ", "))
+		var names []string
+		for _, n := range back {
+			names = append(names, i.Actions[n].Command.Service)
+		}
+		st.timeline(i, "undo", "starting the stopped services again: "+strings.Join(names, ", "))
 		return
 	}
 	st.failed(i)
@@ -317,6 +342,9 @@ func (st *stepper) failed(i *Incident) {
 		i.Next = st.now
 		st.setPhase(i, Confirming, why+". Checking again")
 		return
+	}
+	if st.leftDown(i) {
+		why += ". Hypervigil may have terminated SQL Server, and could not start it"
 	}
 	if down := i.stopped(); len(down) > 0 {
 		why += ". It also stopped " + strings.Join(down, ", ") + ", which did not start again"

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/plain"
@@ -143,7 +144,7 @@ func (st *stepper) healer(i *Incident) Healer {
 		return ByPerson // our commands were not enough, or an operator started them
 	case i.revivedByUs(st.input(i).Service):
 		return ByHypervigil
-	case i.Deliberate, i.TakenOver != nil:
+	case i.Deliberate && !st.startedForAnother(i), i.TakenOver != nil:
 		return ByPerson
 	}
 	if from, _ := st.move(i); from != "" {
@@ -153,6 +154,17 @@ func (st *stepper) healer(i *Incident) Healer {
 		return ByCluster
 	}
 	return ByItself
+}
+
+// startedForAnother reports whether another incident started the service of this one, as the restart of SQL Server does with Agent.
+func (st *stepper) startedForAnother(i *Incident) bool {
+	_, ok := st.besides(i, func(i, o *Incident) bool {
+		return slices.ContainsFunc(o.Actions, func(a Action) bool {
+			starts := a.Command.Method == remedy.StartService && strings.EqualFold(a.Command.Service, i.otherService())
+			return starts && a.left() && a.Issued.After(i.Alert.StartsAt)
+		})
+	})
+	return ok
 }
 
 // revivedByUs reports whether a command of ours that recovers SQL Server (by its service or by the whole VM) was sent and

@@ -121,11 +121,7 @@ func (st *stepper) readDone(e ReadDone) {
 	}
 	step := i.Asked
 	i.Asked = ""
-	if step == Capture {
-		st.capture(i, *orEmpty(e.Bundle))
-		return
-	}
-	snap := st.recognized(i, orEmpty(e.Snapshot))
+	snap := st.recognized(i, orEmpty(e.Snapshot)) // an answer has a snapshot or a bundle
 	if vm, ok := st.s.inventory(i.VM); ok {
 		snap = trimmed(snap, vm.GroupName())
 	}
@@ -134,7 +130,8 @@ func (st *stepper) readDone(e ReadDone) {
 	case Confirm:
 		st.remember(i, snap)
 		st.confirm(i, snap)
-	case Capture: // see above
+	case Capture:
+		st.capture(i, *orEmpty(e.Bundle))
 	case Send:
 		st.send(i, snap, e.Lab)
 	case Await:
@@ -151,12 +148,12 @@ func (st *stepper) readDone(e ReadDone) {
 	}
 }
 
-// orEmpty stands in for an answer that is missing: a replay with another configuration may have asked for something else.
-func orEmpty[T any](answer *T) *T {
-	if answer == nil {
+// orEmpty replaces nil with a pointer to the zero value.
+func orEmpty[T any](p *T) *T {
+	if p == nil {
 		return new(T)
 	}
-	return answer
+	return p
 }
 
 // remember keeps a snapshot, and what later ones need to know from it.

@@ -8,7 +8,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/receiver/evidence"
 )
 
-// A step never changes an incident of the state. It changes a working copy, which store writes back. What a step only looks at needs none.
+// A step never changes an incident of the state. It changes a working copy, which store writes back. Reading needs no copy.
 
 // copies are the working copies of a step, ordered by id.
 type copies []*Incident

@@ -11,8 +11,8 @@ import (
 )
 
 // serviceOf converts a service of the model to a Win32_Service.
-func serviceOf(s *model.Service) cluster.Service {
-	return cluster.Service{Name: s.Name, State: s.State, StartMode: s.StartMode, ProcessID: s.PID, ExitCode: s.ExitCode}
+func serviceOf(v *model.VM, s *model.Service) cluster.Service {
+	return cluster.Service{Name: s.Name, State: s.State, StartMode: s.StartMode, ProcessID: s.PID, ExitCode: s.ExitCode, Computer: v.Name}
 }
 
 func service(v *model.VM, name string, at time.Time, deaf dial.Reason) evidence.Reading[cluster.Service] {
@@ -23,7 +23,7 @@ func service(v *model.VM, name string, at time.Time, deaf dial.Reason) evidence.
 	if s == nil {
 		return known(cluster.Service{}, at, deaf)
 	}
-	return known(serviceOf(s), at, deaf)
+	return known(serviceOf(v, s), at, deaf)
 }
 
 // process reads the service's process, or the one with the given ID.
@@ -43,7 +43,7 @@ func dependents(v *model.VM, name string) []cluster.Service {
 	var list []cluster.Service
 	for _, s := range v.Services {
 		if strings.EqualFold(s.DependsOn, name) {
-			list = append(append(list, dependents(v, s.Name)...), serviceOf(s))
+			list = append(append(list, dependents(v, s.Name)...), serviceOf(v, s))
 		}
 	}
 	return list

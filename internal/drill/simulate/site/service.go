@@ -83,7 +83,7 @@ func named(v *model.VM, names []string) []cluster.Service {
 	var list []cluster.Service
 	for _, name := range names {
 		if s := v.Service(name); s != nil {
-			list = append(list, serviceOf(s))
+			list = append(list, serviceOf(v, s))
 		}
 	}
 	return list
@@ -94,7 +94,7 @@ func required(v *model.VM, name string) []cluster.Service {
 	var list []cluster.Service
 	for s := v.Service(name); s != nil; {
 		if s = v.Service(s.DependsOn); s != nil {
-			list = append(list, serviceOf(s))
+			list = append(list, serviceOf(v, s))
 		}
 	}
 	return list
