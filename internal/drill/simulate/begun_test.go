@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/receiver/guard"
 )
 
 // TestWhatWasStoppedIsStartedAgain disturbs the cluster in the middle of a restart. Nothing of that may leave a service down.
@@ -64,5 +65,25 @@ func TestWhatWasStoppedIsStartedAgain(t *testing.T) {
 				t.Errorf("migrate after %s: the history blames the former host:\n%s", command, told)
 			}
 		}
+	}
+}
+
+// TestTheRefusalStaysInTheRecord: the start of Agent after a refused command has a final check of its own, which passes.
+func TestTheRefusalStaysInTheRecord(t *testing.T) {
+	t.Parallel()
+	b := bare(t)
+	variant := slices.IndexFunc(b.list, func(b base) bool { return b.variant.name == "default limits" })
+	w, err := newWorld(b.list[variant], Schedule{Seed: 2, Variant: variant, Ops: []Op{
+		{Kind: opMigrate, VM: "SQL01", Node: "HV3", On: onObserved},
+		{Kind: opFault, What: model.SQLHang, VM: "SQL01", Instance: "MSSQLSERVER"},
+		{Kind: opAck, At: 2 * time.Minute},
+	}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.guarded()
+	i := w.incidents()[0]
+	if !slices.ContainsFunc(i.Verdicts, func(v guard.Verdict) bool { return v.Final() && v.Reason == "moved" }) {
+		t.Errorf("%s\nwant the refusal of G9 in %+v", i.Summary, i.Verdicts)
 	}
 }

@@ -25,11 +25,11 @@ func (j *judge) heardOfWork(e incident.VMPolled) {
 }
 
 // diedAtWork records that a SQL Server's process ended, and its backup, restore or recovery with it.
-func (j *judge) diedAtWork(i *incident.Incident, s *snapshot) {
+func (j *judge) diedAtWork(vm evidence.VM, instance string, s *snapshot) {
 	if !s.bound || !s.guestKnown || s.service == nil || s.state != cluster.ServiceStopped && s.pid != 0 {
 		return
 	}
-	name := i.VM.Name + "/" + i.Instance
+	name := vm.Name + "/" + instance
 	if word, ok := j.work[name]; ok {
 		word.Backup, word.Restore, word.Recovering = false, false, false
 		j.work[name] = word

@@ -355,6 +355,7 @@ var earlyGaps = map[evidence.Fault]time.Duration{evidence.Service: 5 * time.Seco
 
 // early remembers a reading without an incident.
 func (j *judge) early(e incident.CheckEarly, s *snapshot) {
+	j.diedAtWork(e.Query.VM, e.Instance, s)
 	id, class := e.Query.VM.Name+"/"+e.Instance, evidence.Service
 	if e.Instance == evidence.NoInstance {
 		class = evidence.Guest
@@ -380,7 +381,7 @@ func (j *judge) looked(e incident.ReadDone, old *incident.State, s *step) {
 	if !ok || !open {
 		return
 	}
-	j.diedAtWork(&i, snap)
+	j.diedAtWork(i.VM, i.Instance, snap)
 	at := time.Time(e.At) // the step's own time; time passes while its records are written
 	plan := planned(i, at)
 	// If the incident no longer waits for this answer (another incident explains it, for example), no guard is asked, and the

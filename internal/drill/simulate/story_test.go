@@ -131,6 +131,11 @@ func TestStories(t *testing.T) {
 			{Kind: opBlindSQL, VM: "SQL03", At: 43443 * time.Millisecond, For: 81220 * time.Millisecond},
 			{Kind: opAck, At: 121205 * time.Millisecond},
 		}, "class internal, sent"},
+		"SQL Server dies during a backup, a moment before a reset by hand": {"old alerts are proposed soon", 1798264950086221374, []Op{
+			{Kind: opFault, What: model.SQLBackup, VM: "SQL01", Instance: "MSSQLSERVER", At: 1747 * time.Millisecond, For: 182983 * time.Millisecond},
+			{Kind: opHand, What: "shutdown_restart", VM: "SQL01", Instance: "MSSQLSERVER", At: 42696 * time.Millisecond},
+			{Kind: opFault, What: model.ServiceCrash, VM: "SQL01", Instance: "MSSQLSERVER", At: 42941 * time.Millisecond},
+		}, "reset_vm, sent"},
 		"an operator takes over while a failed action starts Agent again": {"quick", 1798254413824787348, []Op{
 			{Kind: opTakeover, VM: "SQL01", Instance: "MSSQLSERVER", On: onFailed, For: 38512 * time.Millisecond},
 			{Kind: opLock, VM: "SQL01", On: onVerified, For: 70 * time.Second},

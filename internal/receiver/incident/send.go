@@ -96,7 +96,9 @@ func (st *stepper) send(i *Incident, snap *evidence.Snapshot, lab evidence.Readi
 			v = f
 		}
 	}
-	i.Verdicts = append(slices.DeleteFunc(slices.Clone(i.Verdicts), func(o guard.Verdict) bool { return o.Guard == v.Guard }), v)
+	if i.Failed == "" { // the starts after a failure must not hide the check that caused it
+		i.Verdicts = append(slices.DeleteFunc(slices.Clone(i.Verdicts), func(o guard.Verdict) bool { return o.Guard == v.Guard }), v)
+	}
 	if v.Outcome == guard.Pass && !i.underway() && a.By == "" && st.now.Sub(a.Planned) > decisionAge {
 		st.outdated(i, a)
 		return
