@@ -71,8 +71,8 @@ func (st *stepper) send(i *Incident, snap *evidence.Snapshot, lab evidence.Readi
 	}
 	in := st.input(i)
 	in.Service = cmp.Or(st.serviceOf(i, a.Command), in.Service)
+	snap = new(*snap) // a step must not change its event
 	// Which VM runs Hypervigil does not change within the minute that a plan may wait, and a name server may be slow.
-	snap = new(*snap) // the event's own must not be changed
 	for _, r := range i.Snapshots {
 		if !r.Own.At.IsZero() {
 			snap.Own = r.Own
