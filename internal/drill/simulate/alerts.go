@@ -25,13 +25,13 @@ const (
 // alert is one alert: pending, active or inactive.
 type alert struct {
 	evidence.Subject
-	labels   map[string]string
-	sick     func() bool   // whether its condition really holds
-	pending  time.Duration // "for" of its rule
-	since    time.Time     // when the condition began to hold; zero: it does not
-	startsAt time.Time     // zero: not active
-	cleared  time.Time     // when the condition of an active alert ended
-	lied     time.Time     // until then the exporter reports the condition, whether it holds or not
+	labelled map[string]string // see labels
+	sick     func() bool       // whether its condition really holds
+	pending  time.Duration     // "for" of its rule
+	since    time.Time         // when the condition began to hold; zero: it does not
+	startsAt time.Time         // zero: not active
+	cleared  time.Time         // when the condition of an active alert ended
+	lied     time.Time         // until then the exporter reports the condition, whether it holds or not
 	repeat   time.Time
 	last     time.Time // the newest StartsAt so far
 }
@@ -58,14 +58,14 @@ func newAlerts(w *world) alerts {
 			lives := func() bool { return w.Manner(v) == site.Answers }
 			a.add(evidence.Subject{VM: id, Instance: q.Instance, Fault: evidence.Service}, 0, func() bool {
 				queued := w.Queued(s)
-				return lives() && (!s.Up && !s.Hung || queued > 0 && queued < guestSays)
+				return (!s.Up && !s.Hung || queued > 0 && queued < guestSays) && lives()
 			})
 			a.add(evidence.Subject{VM: id, Instance: q.Instance, Fault: evidence.Hang}, silentFor, func() bool {
 				queued := w.Queued(s)
-				return lives() && (s.Hung && (queued <= 0 || queued >= guestSays-silentFor) || w.Full(s)) || w.Manner(v) == site.Hangs
+				return (s.Hung && (queued <= 0 || queued >= guestSays-silentFor) || w.Full(s)) && lives() || w.Manner(v) == site.Hangs
 			})
 			a.add(evidence.Subject{VM: id, Instance: q.Instance, Fault: evidence.Internal}, internalFor,
-				func() bool { return lives() && s.Up && s.Failing != "" })
+				func() bool { return s.Up && s.Failing != "" && lives() })
 			a.add(evidence.Subject{VM: id, Instance: q.Instance, Fault: evidence.Database}, 0, never)
 			a.add(evidence.Subject{VM: id, Instance: q.Instance, Fault: evidence.Resource}, resourceFor,
 				func() bool { return w.Strained() && lives() && s.Up && w.Model.Suffers(v) })
@@ -91,10 +91,18 @@ func newAlerts(w *world) alerts {
 func never() bool { return false }
 
 func (a *alerts) add(s evidence.Subject, pending time.Duration, sick func() bool) {
-	a.list = append(a.list, &alert{Subject: s, sick: sick, pending: pending, labels: map[string]string{
-		"alertname": string(s.Fault), "cluster": s.Cluster, "vm": s.Name, "sql_instance": s.Instance,
-		"fault": string(s.Fault), "severity": "critical", "hypervigil": "act",
-	}})
+	a.list = append(a.list, &alert{Subject: s, sick: sick, pending: pending})
+}
+
+// labels are made when they are needed: most alerts of a schedule never fire.
+func (al *alert) labels() map[string]string {
+	if al.labelled == nil {
+		al.labelled = map[string]string{
+			"alertname": string(al.Fault), "cluster": al.Cluster, "vm": al.Name, "sql_instance": al.Instance,
+			"fault": string(al.Fault), "severity": "critical", "hypervigil": "act",
+		}
+	}
+	return al.labelled
 }
 
 // alerted is the subject of the alert that opened an incident. The incident's own fault class may have changed since.
@@ -228,7 +236,7 @@ func (a *alerts) arrive(al *alert, firing bool, startsAt time.Time) {
 	w := a.w
 	again := func() { w.after(retryAfter, func() { a.arrive(al, firing, startsAt) }) }
 	n := incident.Notified{At: incident.At(w.now), Alerts: []incident.NotifiedAlert{
-		{Firing: firing, Labels: al.labels, StartsAt: startsAt, Fingerprint: al.Subject.String()},
+		{Firing: firing, Labels: al.labels(), StartsAt: startsAt, Fingerprint: al.Subject.String()},
 	}}
 	if !w.alive || w.stuck != nil || w.is(opWebhook, "") || w.is(opCut, "") {
 		if !w.standIn(n) {
@@ -253,7 +261,7 @@ func (w *world) reconcile() {
 	for _, al := range w.alerts.list {
 		if !al.startsAt.IsZero() && !w.is(opSilence, al.Name) {
 			n.Alerts = append(n.Alerts, incident.NotifiedAlert{
-				Firing: true, Labels: al.labels, StartsAt: al.startsAt,
+				Firing: true, Labels: al.labels(), StartsAt: al.startsAt,
 				Fingerprint: al.Subject.String(),
 			})
 		}

@@ -30,13 +30,21 @@ func (d disk) commit(effects []incident.Effect) {
 func (d disk) records() []incident.Record {
 	var list []incident.Record
 	for _, key := range slices.Sorted(maps.Keys(d)) {
-		b, err := json.Marshal(d[key])
-		if err != nil {
-			panic(fmt.Sprintf("record %s cannot be marshalled: %v", key, err)) // our own type, so this is a bug
-		}
-		list = append(list, incident.Record{Key: key, Value: b})
+		list = append(list, incident.Record{Key: key, Value: d.encoded(key)})
 	}
 	return list
+}
+
+// encoded is a record as JSON.
+func (d disk) encoded(key string) []byte {
+	if line, ok := d[key].(json.RawMessage); ok {
+		return line
+	}
+	b, err := json.Marshal(d[key])
+	if err != nil {
+		panic(fmt.Sprintf("record %s cannot be marshalled: %v", key, err)) // our own type, so this is a bug
+	}
+	return b
 }
 
 // action reads an action from its incident's record; false if there is none.

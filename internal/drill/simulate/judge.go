@@ -250,15 +250,7 @@ func (j *judge) stepped(old *incident.State, s *step) {
 		}
 	case incident.IdentityVerified, incident.Commanded, incident.Ticked, incident.Reloaded:
 	}
-	for _, effect := range s.effects {
-		p, ok := effect.(incident.Put)
-		if !ok {
-			continue
-		}
-		v, ok := p.Value.(incident.Incident)
-		if !ok {
-			continue
-		}
+	for v := range s.written {
 		was, _ := old.Incidents.Get(v.ID)
 		j.notePlans(v)
 		j.correctedLate(was, v)

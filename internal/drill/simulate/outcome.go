@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -35,7 +36,7 @@ func (w *world) tell(old *incident.State, i incident.Incident) {
 		w.result.count(phasesTable, string(i.Phase))
 	}
 	if i.Closed() {
-		w.result.count(curesTable, string(i.HealedBy))
+		w.result.count(curesTable, cmp.Or(string(i.HealedBy), "no fault: an action by hand did not begin"))
 	}
 	w.trace.add(w.now, "incident %s %s: %s", i.ID, i.Phase, i.Summary)
 }

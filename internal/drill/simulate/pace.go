@@ -59,9 +59,16 @@ func (w *world) idle(until time.Time) bool {
 			coming++
 		}
 	}
-	return coming <= always && !w.lost && !w.Disturbed() && w.settled() &&
-		!slices.ContainsFunc(slices.Collect(w.state.Incidents.Open()), func(i incident.Incident) bool {
-			d, _ := guard.Decide(i.Verdicts)
-			return i.Phase == incident.Waiting && !d.Until.IsZero() && d.Until.Before(until)
-		})
+	if coming > always || w.lost || w.Disturbed() || !w.settled() {
+		return false
+	}
+	for i := range w.state.Incidents.Open() {
+		if i.Phase != incident.Waiting {
+			continue
+		}
+		if d, _ := guard.Decide(i.Verdicts); !d.Until.IsZero() && d.Until.Before(until) {
+			return false
+		}
+	}
+	return true
 }

@@ -192,10 +192,10 @@ func (p *player) sight() Sight {
 	s := Sight{Began: p.began, Model: p.Model, State: p.state, Observation: drill.Observation{At: p.now, Incidents: p.incidents()}}
 	for _, a := range p.alerts.list {
 		if !a.since.IsZero() {
-			s.Alerts = append(s.Alerts, drill.PrometheusAlert{Labels: a.labels, State: "pending", ActiveAt: a.since})
+			s.Alerts = append(s.Alerts, drill.PrometheusAlert{Labels: a.labels(), State: "pending", ActiveAt: a.since})
 		}
 		if !a.startsAt.IsZero() {
-			s.Alerts = append(s.Alerts, drill.PrometheusAlert{Labels: a.labels, State: "firing", ActiveAt: a.startsAt})
+			s.Alerts = append(s.Alerts, drill.PrometheusAlert{Labels: a.labels(), State: "firing", ActiveAt: a.startsAt})
 		}
 	}
 	return s

@@ -3,6 +3,7 @@ package simulate
 import (
 	"bytes"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/cluster"
@@ -60,7 +61,10 @@ const (
 	often = soon + ", actions_per_24h: 20"
 )
 
-func variants() []variant {
+// variants lists them all. The list is made only once, and must not be changed.
+var variants = sync.OnceValue(newVariants)
+
+func newVariants() []variant {
 	quick := "mode: act, internal_level: 4, rungs: {live_migrate: act}, " +
 		"limits: {" + often + ", moves_per_6h: 3, service_restarts_per_hour: %d}"
 	three := fmt.Sprintf(quick, 3)

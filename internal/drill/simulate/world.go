@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hypervigil/hypervigil/internal/cluster"
 	"github.com/hypervigil/hypervigil/internal/drill/simulate/site"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/receiver/evidence"
@@ -350,14 +349,23 @@ func isRecord(e incident.Effect) bool {
 	return false
 }
 
-// tells reports whether an effect is a record that people see.
+// tells reports whether an effect is a record that people see: that of an incident.
 func tells(e incident.Effect) bool {
-	p, ok := e.(incident.Put)
-	if !ok {
-		return false
+	p, _ := e.(incident.Put)
+	switch p.Value.(type) { // an assertion would copy the incident
+	case incident.Incident:
+		return true
 	}
-	_, ok = p.Value.(incident.Incident)
-	return ok
+	return false
+}
+
+// written yields the incidents that a step writes to the ledger.
+func (s *step) written(yield func(incident.Incident) bool) {
+	for _, e := range s.effects {
+		if tells(e) && !yield(e.(incident.Put).Value.(incident.Incident)) {
+			return
+		}
+	}
 }
 
 // retry writes what could not be written, and then handles the events that arrived meanwhile.
@@ -456,16 +464,7 @@ func (w *world) sample(name string) {
 		took = 4 * time.Second
 	}
 	w.soon(took/2, func() {
-		views := w.Views(w.spec.Nodes, "", asked)
-		for n, v := range views { // a sample has only a part of each group (cluster.Host.Sample)
-			groups := make([]cluster.Group, len(v.Value.Groups))
-			for i, g := range v.Value.Groups {
-				groups[i] = cluster.Group{Name: g.Name, Owner: g.Owner, State: g.State, Status: g.Status}
-			}
-			v.Value.Groups = groups
-			views[n] = v
-		}
-		lab := w.Lab()
+		views, lab := w.Sample(asked), w.Lab()
 		w.soon(took-took/2, func() {
 			w.handle(incident.Sampled{At: incident.At(w.now), Cluster: name, Views: views, Lab: lab})
 		})
@@ -502,12 +501,7 @@ func (w *world) prove(vm evidence.VM) {
 
 // point identifies a step that crashes can be aimed at, by the records about to be written.
 func (w *world) point(s *step) Point {
-	for _, e := range s.effects {
-		put, _ := e.(incident.Put)
-		v, ok := put.Value.(incident.Incident)
-		if !ok {
-			continue
-		}
+	for v := range s.written {
 		old, existed := w.state.Incidents.Get(v.ID)
 		changed := turned(old, v)
 		switch {

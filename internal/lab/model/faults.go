@@ -178,8 +178,11 @@ func (m *Model) Heal(id string) bool {
 	return false
 }
 
+// faults is made only once: the simulation injects millions.
+var faults = Faults()
+
 func (m *Model) inject(r *Request) (func(), error) {
-	all := Faults()
+	all := faults
 	i := slices.IndexFunc(all, func(f Fault) bool { return f.Name == r.Fault })
 	if i < 0 {
 		var names []string

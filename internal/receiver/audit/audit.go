@@ -17,9 +17,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
-
-	"github.com/hypervigil/hypervigil/internal/receiver/ledger"
 )
 
 // Genesis is the previous hash of the very first entry.
@@ -54,7 +53,7 @@ type Kept struct {
 }
 
 // Key is the entry's key in the ledger.
-func Key(sequence uint64) string { return ledger.Key("audit", fmt.Sprintf("%020d", sequence)) }
+func Key(sequence uint64) string { return fmt.Sprintf("audit/%020d", sequence) }
 
 // hashMember is the end of a line, without the hash itself.
 const (
@@ -70,9 +69,7 @@ func (e Entry) Line() (line []byte, hash string) {
 		panic("audit entry cannot be marshalled: " + err.Error()) // our own strings and numbers: a bug
 	}
 	hash = sum(body)
-	line = append(body[:len(body)-1], hashMember...)
-	line = append(line, hash...)
-	return append(line, lineEnd...), hash
+	return slices.Concat(body[:len(body)-1], []byte(hashMember), []byte(hash), []byte(lineEnd)), hash
 }
 
 func sum(b []byte) string {

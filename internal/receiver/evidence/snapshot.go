@@ -140,7 +140,7 @@ func (r *Snapshot) Group(name string) (g cluster.Group, view cluster.View, ok bo
 
 // Unique joins lists of readings, each once.
 func Unique(lists ...[]Field) []Field {
-	var all []Field
+	all := make([]Field, 0, 16) // enough for most decisions
 	for _, list := range lists {
 		for _, f := range list {
 			if !slices.Contains(all, f) { // most are: the guards need much the same, so there is little left to sort

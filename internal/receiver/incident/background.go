@@ -30,8 +30,9 @@ type Background struct {
 
 // chore is one thing that is read regularly.
 type chore struct {
-	asked bool      // and not answered yet
-	last  time.Time // when it was answered last; zero before that
+	asked  bool          // and not answered yet
+	last   time.Time     // when it was answered last; zero before that
+	offset time.Duration // of the first readiness check from the end of the hold-off, before which its result is known anyway
 }
 
 // What is read regularly: the first two of a cluster, the others of a VM.
@@ -51,7 +52,7 @@ func NewBackground() *Background { return &Background{chores: map[evidence.VM]*[
 func (b *Background) of(id evidence.VM) *[chores]chore {
 	c, ok := b.chores[id]
 	if !ok {
-		c = &[chores]chore{}
+		c = &[chores]chore{rehearsing: {offset: spread(id)}}
 		b.chores[id] = c
 	}
 	return c
@@ -120,13 +121,8 @@ func (b *Background) Due(s *State, now time.Time) (ask []Effect, next time.Time)
 		if due(&c[pollingVM], vm.pollEvery(c[pollingVM].last, interval), s.Started) {
 			ask = append(ask, (&stepper{s: *s, now: now}).senseOf(id, vm, inventoried))
 		}
-		first := time.Time{} // computed only if it counts: this runs for each VM after each answer
-		if c[rehearsing] == (chore{}) {
-			first = s.firstRehearsal(id)
-		}
-		if due(&c[rehearsing], rehearseEvery, first) {
-			st := &stepper{s: *s, now: now}
-			ask = append(ask, DryRun{VM: id, Queries: func() []evidence.Query { return st.dryRunQueries(id, inventoried) }})
+		if due(&c[rehearsing], rehearseEvery, s.Started.Add(s.Config.Receiver.HoldOff+c[rehearsing].offset)) {
+			ask = append(ask, (&stepper{s: *s, now: now}).dryRunOf(id, inventoried))
 		}
 		if c[proving].asked || s.busy(id) { // an incident is being handled, and a healthy VM looks different meanwhile
 			continue
@@ -144,7 +140,7 @@ func (b *Background) Due(s *State, now time.Time) (ask []Effect, next time.Time)
 }
 
 // busy reports whether an open incident of a VM or one of its SQL Servers is still being handled.
-func (s State) busy(id evidence.VM) bool {
+func (s *State) busy(id evidence.VM) bool {
 	ids, _ := s.Incidents.of.get(machine(id))
 	return slices.ContainsFunc(ids, func(id string) bool {
 		i, _ := s.Incidents.byID.get(name(id))
@@ -152,11 +148,16 @@ func (s State) busy(id evidence.VM) bool {
 	})
 }
 
-// firstRehearsal is after the hold-off, before which the result is known anyway. The names spread the VMs over a minute.
-func (s *State) firstRehearsal(id evidence.VM) time.Time {
+// spread uses the names of the VMs to spread their readiness checks over a minute.
+func spread(id evidence.VM) time.Duration {
 	h := fnv.New32a()
 	h.Write([]byte(id.String()))
-	return s.Started.Add(s.Config.Receiver.HoldOff + rehearseEvery*time.Duration(h.Sum32()%60)/60)
+	return rehearseEvery * time.Duration(h.Sum32()%60) / 60
+}
+
+// dryRunOf is the readiness check of a VM.
+func (st *stepper) dryRunOf(id evidence.VM, inventoried *config.VirtualMachine) DryRun {
+	return DryRun{VM: id, Queries: func() []evidence.Query { return st.dryRunQueries(id, inventoried) }}
 }
 
 // pollEvery is the time between the last background reading and the next one. That comes earlier if a guest may be dead, which its idle disks

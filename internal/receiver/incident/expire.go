@@ -12,7 +12,7 @@ import (
 )
 
 // has reports whether the configuration still contains a subject.
-func (s State) has(subject evidence.Subject) bool {
+func (s *State) has(subject evidence.Subject) bool {
 	vm, ok := s.inventory(subject.VM)
 	if subject.Fault.OfService() {
 		return ok && vm.Service(subject.Instance) != nil

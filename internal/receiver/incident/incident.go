@@ -263,7 +263,7 @@ type Operators struct {
 }
 
 // Closed reports whether the incident is over.
-func (i Incident) Closed() bool { return !i.ClosedAt.IsZero() }
+func (i *Incident) Closed() bool { return !i.ClosedAt.IsZero() }
 
 // class is what Hypervigil knows about the incident's fault.
 func (i *Incident) class() *guard.FaultClass {

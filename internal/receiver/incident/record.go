@@ -28,7 +28,7 @@ func (i *Incident) sameRecord(o *Incident) bool {
 
 func (a *Alert) same(b *Alert) bool {
 	return a.Name == b.Name && a.Fingerprint == b.Fingerprint && a.StartsAt == b.StartsAt && a.Firing == b.Firing && a.FirstAt == b.FirstAt &&
-		a.FirstSign == b.FirstSign && maps.Equal(a.Labels, b.Labels)
+		a.FirstSign == b.FirstSign && sameMap(a.Labels, b.Labels)
 }
 
 func (a Action) sameRecord(b Action) bool {
@@ -49,6 +49,11 @@ func sameStop(a, b *guard.StopWord) bool {
 
 // alike compares what two pointers lead to, which mostly is the same.
 func alike[T any](a, b *T) bool { return a == b || reflect.DeepEqual(a, b) }
+
+// sameMap compares two maps, which mostly are the same one.
+func sameMap(a, b map[string]string) bool {
+	return reflect.ValueOf(a).Pointer() == reflect.ValueOf(b).Pointer() || maps.Equal(a, b)
+}
 
 // same compares two slices, which mostly are the same one.
 func same[E comparable](a, b []E) bool {

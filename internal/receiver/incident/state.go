@@ -121,13 +121,13 @@ func (s State) configured(cfg *config.Config) State {
 }
 
 // inventory finds a virtual machine in the configuration.
-func (s State) inventory(id evidence.VM) (*config.VirtualMachine, bool) {
+func (s *State) inventory(id evidence.VM) (*config.VirtualMachine, bool) {
 	vm, ok := s.inventoried[id]
 	return vm, ok
 }
 
 // watched counts the inventoried virtual machines of a cluster.
-func (s State) watched(name string) int {
+func (s *State) watched(name string) int {
 	if c := s.Config.Cluster(name); c != nil {
 		return len(c.VirtualMachines)
 	}
@@ -135,7 +135,7 @@ func (s State) watched(name string) int {
 }
 
 // policy is the VM's policy; the configuration's validation guarantees that it exists.
-func (s State) policy(vm *config.VirtualMachine) *config.Policy {
+func (s *State) policy(vm *config.VirtualMachine) *config.Policy {
 	return s.Config.Receiver.Policies[vm.Policy]
 }
 

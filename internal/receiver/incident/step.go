@@ -84,12 +84,7 @@ func (st *stepper) emit(e Effect) { st.effects = append(st.effects, e) }
 
 // past lists the attempts of an incident's cluster. Another incident's may have changed in this step.
 func (st *stepper) past(i *Incident) []guard.Attempt {
-	var list []guard.Attempt
-	for _, p := range st.s.Incidents.past(i.Cluster) {
-		if !st.work.has(p.Incident) {
-			list = append(list, p)
-		}
-	}
+	list := slices.DeleteFunc(st.s.Incidents.past(i.Cluster), func(p guard.Attempt) bool { return st.work.has(p.Incident) })
 	for _, j := range st.work {
 		if j.Cluster == i.Cluster {
 			list = append(list, j.past()...)

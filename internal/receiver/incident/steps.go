@@ -70,7 +70,7 @@ func (st *stepper) due() {
 }
 
 // next is the earliest time at which something is due: the Wake of this state.
-func (s State) next() time.Time {
+func (s *State) next() time.Time {
 	first := s.watchdogDue()
 	if m, ok := s.Incidents.due.first(); ok && (first.IsZero() || m.at.Before(first)) {
 		return m.at

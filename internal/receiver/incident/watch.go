@@ -23,7 +23,10 @@ func (st *stepper) watch(i *Incident, snap *evidence.Snapshot) {
 	st.unhealthy(i, why)
 	st.later(i)
 	v, stopped := i.obstacle()
-	if i.ExplainedBy == "" && st.classify(i) || stopped && guard.WouldPass(v, st.input(i)) {
+	if i.ExplainedBy != "" {
+		return
+	}
+	if in := st.input(i); st.classify(i, in) || stopped && guard.WouldPass(v, in) {
 		st.setPhase(i, Confirming, "The reason for waiting is gone. Checking again")
 		i.Rung, i.Next = 0, st.now
 	}

@@ -37,7 +37,7 @@ const watchdogKey = "watchdog"
 
 // lastWatchdog is when the path from Prometheus was last proven, or when this process started: G29 counts from there. If the
 // switch was engaged at the start, the start proves nothing.
-func (s State) lastWatchdog() time.Time {
+func (s *State) lastWatchdog() time.Time {
 	if s.LastWatchdog.IsZero() || s.LastWatchdog.Before(s.Started) && !s.WatchdogMissing {
 		return s.Started
 	}
@@ -63,7 +63,7 @@ func (st *stepper) checkWatchdog() {
 }
 
 // watchdogDue is when the switch engages if no Watchdog arrives; zero if it is engaged.
-func (s State) watchdogDue() time.Time {
+func (s *State) watchdogDue() time.Time {
 	if s.WatchdogMissing {
 		return time.Time{}
 	}

@@ -359,7 +359,7 @@ func (w *world) carryOut(effects []incident.Effect) {
 		case incident.Sample:
 			w.later(15*time.Millisecond, func() incident.Event {
 				return incident.Sampled{
-					At: incident.At(w.now), Cluster: e.Cluster, Views: w.Views(w.Model.Spec.Nodes, "", w.now), Lab: w.Lab(),
+					At: incident.At(w.now), Cluster: e.Cluster, Views: w.Sample(w.now), Lab: w.Lab(),
 				}
 			})
 		case incident.VerifyIdentity:

@@ -236,8 +236,9 @@ func (w *World) Alert(labels map[string]string, at time.Time) evidence.Reading[e
 
 // sweep reads the other VMs and the control addresses (G17).
 func (w *World) sweep(of evidence.VM) evidence.Sweep {
-	var s evidence.Sweep
-	for _, vm := range w.Config.Cluster(of.Cluster).VirtualMachines {
+	vms := w.Config.Cluster(of.Cluster).VirtualMachines
+	s := evidence.Sweep{Watched: make([]evidence.Sibling, 0, len(vms))}
+	for _, vm := range vms {
 		if vm.Name != of.Name && len(vm.SQLServers) > 0 {
 			why := w.Connects(vm)
 			s.Watched = append(s.Watched, evidence.Sibling{VM: vm.Name, Owner: w.owners[vm.GroupName()], Sick: why != dial.Answered, Reason: why})

@@ -82,7 +82,7 @@ func (w *World) Heard(vm string, server *model.Server) time.Time {
 // Broken ends each open query whose SQL Server has ended, and lists their VMs and instances.
 func (w *World) Broken() iter.Seq2[string, string] {
 	return func(yield func(vm, instance string) bool) {
-		if !slices.ContainsFunc(w.Model.VMs, func(v *model.VM) bool { return slices.ContainsFunc(v.Servers, ended) }) {
+		if !w.mayBreak() {
 			return // the common case, kept fast
 		}
 		var broken []streamID
@@ -101,6 +101,21 @@ func (w *World) Broken() iter.Seq2[string, string] {
 			}
 		}
 	}
+}
+
+// mayBreak reports whether a SQL Server has ended to which a query may be open. With swapped addresses, any query may lead to it.
+func (w *World) mayBreak() bool {
+	for _, v := range w.Model.VMs {
+		for _, s := range v.Servers {
+			if !ended(s) {
+				continue
+			}
+			if _, open := w.streams[streamID{v.Name, s.Instance}]; open || len(w.swapped) > 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // streamID is the SQL Server of a stream.
@@ -139,7 +154,7 @@ func (w *World) diagnostics(vm, instance string, at time.Time) evidence.Reading[
 		return known(evidence.Diagnostics{}, at, dial.Other)
 	}
 	component, since := w.Failing(server)
-	d := evidence.Diagnostics{Received: last}
+	d := evidence.Diagnostics{Received: last, Components: make([]evidence.Component, 0, len(model.Components()))}
 	for _, name := range model.Components() {
 		c := evidence.Component{Name: name, State: 1}
 		for n := sets; name == component && n > 0 && s.opened.Add(time.Duration(n)*w.SetEvery(vm)).After(since); n-- {

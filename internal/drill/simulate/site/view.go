@@ -1,6 +1,7 @@
 package site
 
 import (
+	"slices"
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/cluster"
@@ -9,23 +10,34 @@ import (
 	"github.com/hypervigil/hypervigil/internal/receiver/evidence"
 )
 
-// Views are the nodes' views: of one group, or of all if it is empty.
+// Views are the nodes' views of one group.
 func (w *World) Views(nodes []string, group string, at time.Time) map[string]evidence.Reading[cluster.View] {
+	return w.views(nodes, w.groups(group), at)
+}
+
+// Sample is the view of each node, with all groups. It has only a part of each group, like cluster.Host.Sample.
+func (w *World) Sample(at time.Time) map[string]evidence.Reading[cluster.View] {
+	nodes, groups := w.Model.Spec.Nodes, make([]cluster.Group, len(w.Model.VMs))
+	for n, v := range w.Model.VMs {
+		groups[n] = cluster.Group{Name: v.Group, Owner: v.Owner, State: v.GroupNow(), Status: w.GroupStatus(v)}
+	}
+	if slices.ContainsFunc(nodes, func(n string) bool { return w.outside(n) == dial.Answered }) {
+		for _, g := range groups {
+			w.owners[g.Name] = g.Owner
+		}
+	}
+	return w.views(nodes, groups, at)
+}
+
+// views are the nodes' views. All nodes agree on the groups.
+func (w *World) views(nodes []string, groups []cluster.Group, at time.Time) map[string]evidence.Reading[cluster.View] {
 	views := make(map[string]evidence.Reading[cluster.View], len(nodes))
-	first := true
 	for _, by := range nodes {
 		if why := w.outside(by); why != dial.Answered {
 			views[by] = known(cluster.View{}, at, why)
 			continue
 		}
-		v := w.View(by, group)
-		views[by] = evidence.Reading[cluster.View]{Value: v, At: at}
-		if group == "" && first {
-			for _, g := range v.Groups {
-				w.owners[g.Name] = g.Owner
-			}
-			first = false
-		}
+		views[by] = evidence.Reading[cluster.View]{Value: w.view(by, groups), At: at}
 	}
 	return views
 }
@@ -42,9 +54,11 @@ func (w *World) outside(node string) dial.Reason {
 }
 
 // View is the cluster as one node sees it.
-func (w *World) View(by, group string) cluster.View {
-	p := w.Model.Spec.Profile
-	v := cluster.View{By: by, Info: cluster.Info{
+func (w *World) View(by, group string) cluster.View { return w.view(by, w.groups(group)) }
+
+func (w *World) view(by string, groups []cluster.Group) cluster.View {
+	p := &w.Model.Spec.Profile
+	v := cluster.View{By: by, Groups: groups, Info: cluster.Info{
 		Name: w.Model.Spec.Cluster, FunctionalLevel: 10, SameSubnetDelay: p.HeartbeatDelay, SameSubnetThreshold: p.HeartbeatThreshold,
 		CrossSubnetDelay: p.HeartbeatDelay, CrossSubnetThreshold: p.HeartbeatThreshold, ResiliencyDefaultPeriod: p.Resiliency,
 		AutoBalancerLevel: 1,
@@ -71,16 +85,21 @@ func (w *World) View(by, group string) cluster.View {
 	if votes%2 == 0 {
 		v.Info.WitnessDynamicWeight = 1
 	}
+	return v
+}
+
+// groups lists the group of this name, or all groups if it is empty.
+func (w *World) groups(name string) (list []cluster.Group) {
 	for _, m := range w.Model.VMs {
-		if group == "" || m.Group == group {
-			v.Groups = append(v.Groups, cluster.Group{
+		if name == "" || m.Group == name {
+			list = append(list, cluster.Group{
 				Name: m.Group, Type: cluster.GroupTypeVM, State: m.GroupNow(), Owner: m.Owner, Status: w.GroupStatus(m),
 				PersistentState:   m.PersistentState,
 				FailoverThreshold: uint32(len(w.Model.Nodes) - 1), FailoverPeriod: 6 * time.Hour, //nolint:gosec // a few nodes
 			})
 		}
 	}
-	return v
+	return list
 }
 
 // NodeState is a node's state as seen by another one.
