@@ -28,18 +28,22 @@ func generate(seed uint64) Schedule {
 	}
 	g.spec = model.Default(model.Quick())
 	g.variant = list[s.Variant]
-	switch g.IntN(32) {
-	case 0, 1, 2, 3:
+	switch g.IntN(64) { // nothing disturbs these faults, so that they differ little and a few are enough
+	case 0, 1:
 		s.Calm, s.CalmFault = g.vm(), one(g, model.ServiceCrash, model.SQLHang, model.SQLInternal, model.GuestCrash, model.LANBoard)
 		g.at = loneFaults()[s.CalmFault].span
-	case 4:
+	case 2:
 		s.Starved = g.vm()
 		g.at = starvedSpan
 	}
 	// Mostly one or two stories, and up to five: a long schedule costs the time of many short ones.
-	stories := 1 + min(g.IntN(5), g.IntN(5), g.IntN(5), g.IntN(5))
+	stories := 1 + min(g.IntN(5), g.IntN(5), g.IntN(5), g.IntN(5), g.IntN(5))
 	if g.served { // each of its stories has several faults
 		stories = 1 + g.IntN(8)/7
+	}
+	restarts := g.IntN(24) == 0
+	if restarts { // the last story is then one with a restart of the receiver
+		stories--
 	}
 	for range stories {
 		g.at += g.span(0, 15*time.Second)
@@ -48,7 +52,7 @@ func generate(seed uint64) Schedule {
 	if patient(seed) && g.IntN(2) == 0 {
 		g.forgotten(g.vm())
 	}
-	if g.IntN(24) == 0 {
+	if restarts {
 		g.restarted(g.vm())
 	}
 	g.setBack(seed)
