@@ -61,8 +61,14 @@ func withServices(t *testing.T) string {
 		{Guard: "G36", Name: "open transactions", Outcome: guard.NotApplicable, Detail: "W3SVC has none"},
 	}
 	add("proposed", "WEB01", "W3SVC", evidence.WindowsServiceHang, proposed)
+	return consoleOf(t, &s)
+}
+
+// consoleOf serves the console of a receiver with this state, and returns its URL.
+func consoleOf(t *testing.T, s *incident.State) string {
+	t.Helper()
 	h, err := console.New(console.Options{
-		State: func() *incident.State { return &s }, Take: func(context.Context, incident.Event) error { return nil },
+		State: func() *incident.State { return s }, Take: func(context.Context, incident.Event) error { return nil },
 		Reload: func() error { return nil }, Approver: nobody, Denied: func() {},
 		List:     func(context.Context, string, func(string, []byte) error) error { return nil },
 		Gatherer: prometheus.NewRegistry(), Logger: log.NewNopLogger(),

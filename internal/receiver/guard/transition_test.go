@@ -47,6 +47,10 @@ func TestTransition(t *testing.T) {
 			said(time.Second, cluster.Orderly{})(in)
 			in.FirstAt, in.StartsAt = in.StartsAt, in.StartsAt.Add(6*time.Minute)
 		}, guard.Pass, ""},
+		{"an update an hour ago, and the alert has fired again since", remedy.ResetVM, evidence.Guest, func(in *guard.Input) {
+			said(time.Hour, cluster.Orderly{Servicing: []string{"TiWorker.exe"}})(in)
+			in.FirstSign = in.VMStats.Orderly.At.Add(time.Minute)
+		}, guard.Propose, "servicing"},
 		{"an update of yesterday, and nobody read it since", remedy.ResetVM, evidence.Guest, said(24*time.Hour, cluster.Orderly{Servicing: []string{"TiWorker.exe"}}), guard.Propose, "unknown"},
 		{"it was asked too long ago", remedy.ResetVM, evidence.Guest, said(6*time.Minute, cluster.Orderly{}), guard.Propose, "unknown"},
 		{"its heartbeat is good", remedy.ResetVM, evidence.Service, heartbeat(time.Minute), guard.Hold, "heartbeat"},
