@@ -25,7 +25,7 @@ const (
 // alert is one alert: pending, active or inactive.
 type alert struct {
 	evidence.Subject
-	labelled map[string]string // see labels
+	labelSet map[string]string // see labels
 	sick     func() bool       // whether its condition really holds
 	pending  time.Duration     // "for" of its rule
 	since    time.Time         // when the condition began to hold; zero: it does not
@@ -96,13 +96,13 @@ func (a *alerts) add(s evidence.Subject, pending time.Duration, sick func() bool
 
 // labels are made when they are needed: most alerts of a schedule never fire.
 func (al *alert) labels() map[string]string {
-	if al.labelled == nil {
-		al.labelled = map[string]string{
+	if al.labelSet == nil {
+		al.labelSet = map[string]string{
 			"alertname": string(al.Fault), "cluster": al.Cluster, "vm": al.Name, "sql_instance": al.Instance,
 			"fault": string(al.Fault), "severity": "critical", "hypervigil": "act",
 		}
 	}
-	return al.labelled
+	return al.labelSet
 }
 
 // alerted is the subject of the alert that opened an incident. The incident's own fault class may have changed since.

@@ -28,7 +28,7 @@ func generate(seed uint64) Schedule {
 	}
 	g.spec = model.Default(model.Quick())
 	g.variant = list[s.Variant]
-	switch g.IntN(64) { // nothing disturbs these faults, so that they differ little and a few are enough
+	switch g.IntN(64) { // undisturbed faults differ little, so a few are enough
 	case 0, 1:
 		s.Calm, s.CalmFault = g.vm(), one(g, model.ServiceCrash, model.SQLHang, model.SQLInternal, model.GuestCrash, model.LANBoard)
 		g.at = loneFaults()[s.CalmFault].span

@@ -119,7 +119,7 @@ func (a *alerts) addServices(vm *config.VirtualMachine) {
 				labels["alertname"], labels["fault"], labels["severity"] = string(f), string(f), "critical"
 			}
 			subject := evidence.Subject{VM: evidence.VM{Cluster: w.spec.Cluster, Name: vm.Name}, Instance: c.Name, Fault: f}
-			a.list = append(a.list, &alert{Subject: subject, sick: sick, pending: pending, labelled: labels})
+			a.list = append(a.list, &alert{Subject: subject, sick: sick, pending: pending, labelSet: labels})
 		}
 		if source != 2 {
 			add(evidence.WindowsService, 0, down)

@@ -61,7 +61,7 @@ const (
 	often = soon + ", actions_per_24h: 20"
 )
 
-// variants lists them all. The list is made only once, and must not be changed.
+// variants lists all variants. The list is made only once, and must not be changed.
 var variants = sync.OnceValue(newVariants)
 
 func newVariants() []variant {

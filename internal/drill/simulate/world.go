@@ -332,7 +332,7 @@ func (w *world) take(s *step) {
 	w.disk.commit(s.effects)
 	old := w.state
 	w.state = s.next
-	w.news = w.news || w.seen != nil && slices.ContainsFunc(s.effects, tells)
+	w.news = w.news || w.seen != nil && slices.ContainsFunc(s.effects, writesIncident)
 	if w.watch != nil {
 		w.watch(old, new(*s))
 	}
@@ -349,8 +349,8 @@ func isRecord(e incident.Effect) bool {
 	return false
 }
 
-// tells reports whether an effect is a record that people see: that of an incident.
-func tells(e incident.Effect) bool {
+// writesIncident reports whether an effect is the record of an incident, which people see.
+func writesIncident(e incident.Effect) bool {
 	p, _ := e.(incident.Put)
 	switch p.Value.(type) { // an assertion would copy the incident
 	case incident.Incident:
@@ -362,7 +362,7 @@ func tells(e incident.Effect) bool {
 // written yields the incidents that a step writes to the ledger.
 func (s *step) written(yield func(incident.Incident) bool) {
 	for _, e := range s.effects {
-		if tells(e) && !yield(e.(incident.Put).Value.(incident.Incident)) {
+		if writesIncident(e) && !yield(e.(incident.Put).Value.(incident.Incident)) {
 			return
 		}
 	}

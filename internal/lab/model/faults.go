@@ -182,20 +182,19 @@ func (m *Model) Heal(id string) bool {
 var faults = Faults()
 
 func (m *Model) inject(r *Request) (func(), error) {
-	all := faults
-	i := slices.IndexFunc(all, func(f Fault) bool { return f.Name == r.Fault })
+	i := slices.IndexFunc(faults, func(f Fault) bool { return f.Name == r.Fault })
 	if i < 0 {
 		var names []string
-		for _, f := range all {
+		for _, f := range faults {
 			names = append(names, f.Name)
 		}
 		return nil, fmt.Errorf("fault %q is not known; use %s", r.Fault, strings.Join(names, ", "))
 	}
 	t := &target{Request: r}
-	if err := m.aim(t, all[i].Of); err != nil {
+	if err := m.aim(t, faults[i].Of); err != nil {
 		return nil, err
 	}
-	return all[i].inject(m, t)
+	return faults[i].inject(m, t)
 }
 
 // aim finds the victim of a request.

@@ -65,7 +65,7 @@ func (m *Model) install(v *VM, name string) *Server {
 // Server finds an instance; the first where the name is empty; nil if there is none.
 func (v *VM) Server(instance string) *Server {
 	for _, s := range v.Servers {
-		if instance == "" || s.Instance == instance || strings.EqualFold(s.Instance, instance) {
+		if instance == "" || s.Instance == instance || strings.EqualFold(s.Instance, instance) { // == is faster, and mostly enough
 			return s
 		}
 	}

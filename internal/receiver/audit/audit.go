@@ -19,6 +19,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/hypervigil/hypervigil/internal/receiver/ledger"
 )
 
 // Genesis is the previous hash of the very first entry.
@@ -53,7 +55,7 @@ type Kept struct {
 }
 
 // Key is the entry's key in the ledger.
-func Key(sequence uint64) string { return fmt.Sprintf("audit/%020d", sequence) }
+func Key(sequence uint64) string { return ledger.Key("audit", fmt.Sprintf("%020d", sequence)) }
 
 // hashMember is the end of a line, without the hash itself.
 const (

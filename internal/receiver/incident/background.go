@@ -30,9 +30,9 @@ type Background struct {
 
 // chore is one thing that is read regularly.
 type chore struct {
-	asked  bool          // and not answered yet
-	last   time.Time     // when it was answered last; zero before that
-	offset time.Duration // of the first readiness check from the end of the hold-off, before which its result is known anyway
+	asked bool          // and not answered yet
+	last  time.Time     // when it was answered last; zero before that
+	delay time.Duration // of the first time; it counts only until then
 }
 
 // What is read regularly: the first two of a cluster, the others of a VM.
@@ -52,7 +52,7 @@ func NewBackground() *Background { return &Background{chores: map[evidence.VM]*[
 func (b *Background) of(id evidence.VM) *[chores]chore {
 	c, ok := b.chores[id]
 	if !ok {
-		c = &[chores]chore{rehearsing: {offset: spread(id)}}
+		c = &[chores]chore{rehearsing: {delay: spread(id)}}
 		b.chores[id] = c
 	}
 	return c
@@ -78,7 +78,7 @@ func (b *Background) Answered(e Event) {
 // Due asks for what is due now, and says when something will be next if nothing is answered until then.
 func (b *Background) Due(s *State, now time.Time) (ask []Effect, next time.Time) {
 	due := func(c *chore, every time.Duration, first time.Time) bool {
-		at := first
+		at := first.Add(c.delay)
 		if !c.last.IsZero() {
 			at = c.last.Add(every)
 		}
@@ -121,7 +121,7 @@ func (b *Background) Due(s *State, now time.Time) (ask []Effect, next time.Time)
 		if due(&c[pollingVM], vm.pollEvery(c[pollingVM].last, interval), s.Started) {
 			ask = append(ask, (&stepper{s: *s, now: now}).senseOf(id, vm, inventoried))
 		}
-		if due(&c[rehearsing], rehearseEvery, s.Started.Add(s.Config.Receiver.HoldOff+c[rehearsing].offset)) {
+		if due(&c[rehearsing], rehearseEvery, s.Started.Add(s.Config.Receiver.HoldOff)) { // the result is known anyway before that
 			ask = append(ask, (&stepper{s: *s, now: now}).dryRunOf(id, inventoried))
 		}
 		if c[proving].asked || s.busy(id) { // an incident is being handled, and a healthy VM looks different meanwhile

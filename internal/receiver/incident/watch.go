@@ -22,10 +22,10 @@ func (st *stepper) watch(i *Incident, snap *evidence.Snapshot) {
 	}
 	st.unhealthy(i, why)
 	st.later(i)
-	v, stopped := i.obstacle()
-	if i.ExplainedBy != "" {
+	if i.ExplainedBy != "" || i.begun() {
 		return
 	}
+	v, stopped := i.obstacle()
 	if in := st.input(i); st.classify(i, in) || stopped && guard.WouldPass(v, in) {
 		st.setPhase(i, Confirming, "The reason for waiting is gone. Checking again")
 		i.Rung, i.Next = 0, st.now

@@ -210,7 +210,7 @@ func start(t *testing.T) *pair {
 	l.With(func(m *model.Model) {
 		p.world = site.New(m, cfg)
 		p.world.Connect(m.Now().Add(-time.Minute))
-		p.world.Views(spec.Nodes, "", m.Now())
+		p.world.Sample(m.Now())
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

@@ -103,7 +103,7 @@ func (w *World) Broken() iter.Seq2[string, string] {
 	}
 }
 
-// mayBreak reports whether a SQL Server has ended to which a query may be open. With swapped addresses, any query may lead to it.
+// mayBreak reports whether a SQL Server with an open query may have ended. With swapped addresses, any query may lead to any server.
 func (w *World) mayBreak() bool {
 	for _, v := range w.Model.VMs {
 		for _, s := range v.Servers {

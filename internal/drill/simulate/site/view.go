@@ -88,10 +88,10 @@ func (w *World) view(by string, groups []cluster.Group) cluster.View {
 	return v
 }
 
-// groups lists the group of this name, or all groups if it is empty.
+// groups lists the group of this name, if there is one.
 func (w *World) groups(name string) (list []cluster.Group) {
 	for _, m := range w.Model.VMs {
-		if name == "" || m.Group == name {
+		if m.Group == name {
 			list = append(list, cluster.Group{
 				Name: m.Group, Type: cluster.GroupTypeVM, State: m.GroupNow(), Owner: m.Owner, Status: w.GroupStatus(m),
 				PersistentState:   m.PersistentState,
