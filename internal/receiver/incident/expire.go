@@ -51,10 +51,11 @@ func (st *stepper) configure(cfg *config.Config) {
 	st.wake(st.open(every))
 }
 
-// wake checks incidents now, because what blocked them may be gone.
+// wake checks incidents now, because what blocked them may be gone. One whose fault is being confirmed keeps its times: an earlier
+// reading could end just too soon, and then another one would have to follow.
 func (st *stepper) wake(open []*Incident) {
 	for _, i := range open {
-		if i.Asked == "" && !i.begun() {
+		if i.Asked == "" && !i.begun() && i.Phase != Confirming {
 			i.Next = st.now
 		}
 	}
