@@ -137,6 +137,16 @@ func TestStories(t *testing.T) {
 			{Kind: opHand, What: "shutdown_restart", VM: "SQL01", Instance: "MSSQLSERVER", At: 42696 * time.Millisecond},
 			{Kind: opFault, What: model.ServiceCrash, VM: "SQL01", Instance: "MSSQLSERVER", At: 42941 * time.Millisecond},
 		}, "reset_vm, sent"},
+		"recovery is allowed again after a failed action, and the next plan is dropped unsent": {"from rung to rung", 1798279400066924571, []Op{
+			{Kind: opFalseAlert, What: "service", VM: "SQL02", Instance: "MSSQLSERVER", At: 1138 * time.Millisecond, For: 4 * time.Minute},
+			{Kind: opFault, What: model.SQLHang, VM: "SQL02", Instance: "MSSQLSERVER", At: 2172 * time.Millisecond},
+			{Kind: opFate, What: fateNode, At: 86604 * time.Millisecond},
+			{Kind: opHeartbeat, VM: "SQL02", At: 86604 * time.Millisecond},
+			{Kind: opStranger, Node: "HV1", On: onIssued, At: 86604 * time.Millisecond, For: 20 * time.Second},
+			{Kind: opFault, What: model.ServiceCrash, VM: "SQL02", Instance: "MSSQLSERVER", At: 89453 * time.Millisecond},
+			{Kind: opAck, At: 99042 * time.Millisecond},
+			{Kind: opFault, What: model.GuestCrash, VM: "SQL02", Instance: "MSSQLSERVER", At: 162396 * time.Millisecond},
+		}, "reset_vm, decided"},
 		"an operator takes over while a failed action starts Agent again": {"quick", 1798254413824787348, []Op{
 			{Kind: opTakeover, VM: "SQL01", Instance: "MSSQLSERVER", On: onFailed, For: 38512 * time.Millisecond},
 			{Kind: opLock, VM: "SQL01", On: onVerified, For: 70 * time.Second},
