@@ -271,7 +271,7 @@ func (j *judge) stepped(old *incident.State, s *step) {
 			// A listed service that does not start after its SQL Server is no failure of that.
 			beside := !v.Fault.OfService() && w.listed(v.VM.Name, a.Command.Service)
 			if a.State == incident.Failed && !unread && !beside && a.Command.Method != remedy.StopService && s.event != nil &&
-				j.beganRung(v.ID, a.Rung) && !j.cutOff(v.ID, j.plan(v.ID, a)) && v.ByHand == nil && v.TakenOver == nil {
+				j.beganPlan(v.ID, j.plan(v.ID, a)) && !j.cutOff(v.ID, j.plan(v.ID, a)) && v.ByHand == nil && v.TakenOver == nil {
 				j.latches[w.partyOf(v.VM.Name, v.Instance)] = v.ID
 			}
 			if a.State == incident.Unknown {
@@ -304,9 +304,9 @@ func (j *judge) began(id string) bool {
 	return slices.ContainsFunc(j.sent, func(c sent) bool { return c.incident == id })
 }
 
-// beganRung reports whether a command of one action of an incident may have left the receiver.
-func (j *judge) beganRung(id string, rung remedy.Rung) bool {
-	return slices.ContainsFunc(j.sent, func(c sent) bool { return c.incident == id && c.rung == rung })
+// beganPlan reports whether a command of one plan of an incident may have left the receiver.
+func (j *judge) beganPlan(id string, plan time.Time) bool {
+	return slices.ContainsFunc(j.sent, func(c sent) bool { return c.incident == id && c.plan.Equal(plan) })
 }
 
 // unanswered reports whether the receiver never learned what became of a command. After a crash it must assume that the command left.

@@ -147,6 +147,13 @@ func TestStories(t *testing.T) {
 			{Kind: opAck, At: 99042 * time.Millisecond},
 			{Kind: opFault, What: model.GuestCrash, VM: "SQL02", Instance: "MSSQLSERVER", At: 162396 * time.Millisecond},
 		}, "reset_vm, decided"},
+		"a restart of the receiver cuts a plan off, and the next plan is dropped unsent": {"quick", 1798279745552926307, []Op{
+			{Kind: opTakeover, VM: "SQL04", Instance: "MSSQLSERVER", On: onPlanned},
+			{Kind: opCrash, What: "after", On: onIssued, For: 718 * time.Millisecond},
+			{Kind: opStop, VM: "SQL03", Instance: "REPORTING", On: onPlanned, At: 3517 * time.Millisecond, For: 20 * time.Second},
+			{Kind: opFault, What: model.SQLInternal, Component: "system", VM: "SQL03", Instance: "REPORTING", At: 5406 * time.Millisecond},
+			{Kind: opFault, What: model.ServiceCrash, VM: "SQL03", Instance: "MSSQLSERVER", At: 153914 * time.Millisecond},
+		}, "class service, sent"},
 		"an operator takes over while a failed action starts Agent again": {"quick", 1798254413824787348, []Op{
 			{Kind: opTakeover, VM: "SQL01", Instance: "MSSQLSERVER", On: onFailed, For: 38512 * time.Millisecond},
 			{Kind: opLock, VM: "SQL01", On: onVerified, For: 70 * time.Second},
