@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/config"
@@ -170,8 +171,13 @@ func (a *Admin) locate(ctx context.Context) (*Prober, error) {
 		return a.found, nil
 	}
 	p, err := a.at(address)
-	if err == nil {
-		a.found = p
+	if err != nil {
+		return nil, err
 	}
-	return p, err
+	if a.found != nil { // a new port proves a restart
+		p.away.Store(time.Now().UnixNano())
+		p.lastPeer.Store(a.found.address)
+	}
+	a.found = p
+	return p, nil
 }

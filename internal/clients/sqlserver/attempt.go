@@ -239,21 +239,21 @@ func (a *attempt) dialer(ctx context.Context) dialFunc {
 
 // admit checks whether the secret may be sent to this instance.
 func (a *attempt) admit(ctx context.Context) error {
+	peer := a.peer()
+	before, _ := a.prober.lastPeer.Swap(peer).(string)
+	a.prober.lockout.Restarted(peer, before, time.Unix(0, a.prober.away.Load()))
 	switch {
 	case a.prober.password == nil:
-		return nil // Kerberos has its own rules
+		return nil // Kerberos has its own rules, and a fallback to NTLM calls use
 	case a.prober.authenticate != nil:
 		// Other logins of the account would wait for the result of a Try, so windowsLogin makes it when SQL Server is ready for the password.
-		return a.hold(a.prober.lockout.Check(a.peer(), a.secret.Reveal()))
+		return a.hold(a.prober.lockout.Check(peer, a.secret.Reveal()))
 	}
 	return a.use(ctx)
 }
 
 // use asks for permission to send the secret now.
 func (a *attempt) use(ctx context.Context) error {
-	if a.prober.authenticate != nil {
-		a.prober.firstLogins.await(ctx, time.Unix(0, a.prober.away.Load()))
-	}
 	try, err := a.prober.lockout.Try(ctx, a.peer(), a.secret.Reveal())
 	a.try = try
 	return a.hold(err)
@@ -303,7 +303,6 @@ func (a *attempt) outcome(err error) {
 	switch {
 	case err == nil:
 		a.try.Accepted()
-		a.prober.firstLogins.accept()
 	case errors.As(err, &server):
 		number, reason, _ := numbered(server, dial.PhaseLogin)
 		if reason != dial.Auth || !refusesSecret(number) {

@@ -47,8 +47,14 @@ func named(instance string) *model {
 
 func newGuest(t *testing.T) *guest {
 	t.Helper()
+	return newGuestWith(t, server{model: named("SALES")})
+}
+
+func newGuestWith(t *testing.T, s server) *guest {
+	t.Helper()
 	port := servetest.Port(t, wire.Answering)
-	g := &guest{port: port, fixture: start(t, server{model: named("SALES"), listener: port})}
+	s.listener = port
+	g := &guest{port: port, fixture: start(t, s)}
 	c, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -98,9 +98,6 @@ type Prober struct {
 	strict       bool
 	logger       log.Logger
 	abandoned    atomic.Int64
-	// away is the last time that a connection to the instance failed, in Unix nanoseconds.
-	away        atomic.Int64
-	firstLogins firstLogins
 	// tooOld is true if the last attempt found SQL Server too old for the configured encryption.
 	tooOld atomic.Bool
 	// certificates are those that the instance presented.
@@ -141,6 +138,10 @@ type memory struct {
 	checks  checks
 	volumes volumeReadings
 	nodes   instanceNodes
+	// away is the last time that a connection to the instance failed, in Unix nanoseconds.
+	away atomic.Int64
+	// lastPeer is the address of the last login, as a string. The port of a named instance changes with each start.
+	lastPeer atomic.Value
 }
 
 // Inherit takes over what the Prober of the configuration before has learnt, if both log in to the same instance in the same way. Call it

@@ -293,6 +293,30 @@ func TestAWindowsAccountRightAfterABoot(t *testing.T) {
 	}
 }
 
+// TestANamedInstanceRightAfterABoot: it has a new port, and is still the instance that accepted the password. So it gets its second try.
+func TestANamedInstanceRightAfterABoot(t *testing.T) {
+	t.Parallel()
+	var alone atomic.Bool
+	g := newGuestWith(t, server{integrated: accounts(t, sspi.Options{}), model: &model{more: func(s *sqlengine.Snapshot) {
+		s.InstanceName, s.NoDomain = "SALES", alone.Load()
+	}}})
+	k := lockout.New(lockout.Domain, log.NewNopLogger())
+	p := g.prober(t, asNTLM(`CORP\hv-sql`, windowsSecret), func(o *Options) { o.Target.Lockout = k })
+	wantReason(t, p, dial.Answered, "before the restart")
+	alone.Store(true)
+	g.set(t, wire.Refusing)
+	wantReason(t, p, dial.Refused, "while it restarts")
+	g.move(t)
+	g.set(t, wire.Answering)
+	for range 2 {
+		p.Availability(within(t, 5*time.Second))
+	}
+	held, ok := errors.AsType[*lockout.Blocked](k.Check(g.port.Addr().String(), windowsSecret))
+	if !ok || time.Until(held.Until) > time.Minute {
+		t.Errorf("after the rejection: %v, want that the password is held back for a minute", held)
+	}
+}
+
 // unregistered has no ticket, because nobody has registered the service principal name.
 type unregistered struct{ Tickets }
 

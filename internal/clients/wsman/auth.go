@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 
 	"github.com/hypervigil/hypervigil/internal/clients/auth/lockout"
 )
@@ -59,7 +60,7 @@ func newAuthenticator(o Options) (Authenticator, error) {
 		if o.Username == "" || o.Password == nil {
 			return nil, errors.New("wsman: scheme ntlm needs a username and a password")
 		}
-		return windowsAccount{o.secret()}, nil
+		return windowsAccount{o.secret(), new(atomic.Int64)}, nil
 	case Kerberos:
 		if o.Tickets == nil {
 			return nil, errors.New("wsman: scheme kerberos needs tickets")

@@ -255,6 +255,9 @@ func (a *attempt) connect(ctx context.Context, left int) (*connection, error) {
 	}
 	nc, err := a.tracker.DialContext(ctx, "tcp", a.endpoint.address)
 	if err != nil {
+		if w, ok := a.client.auth.(windowsAccount); ok {
+			w.away.Store(time.Now().UnixNano())
+		}
 		return nil, err
 	}
 	raw, ok := nc.(*dial.Conn)

@@ -11,6 +11,8 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/hypervigil/hypervigil/internal/clients/auth/channelbinding"
 	"github.com/hypervigil/hypervigil/internal/clients/auth/kerberos"
@@ -169,7 +171,10 @@ func offered(values []string) string {
 }
 
 // windowsAccount logs in with NTLM.
-type windowsAccount struct{ secret }
+type windowsAccount struct {
+	secret
+	away *atomic.Int64 // the last time that a connection to the server failed, in Unix nanoseconds
+}
 
 var (
 	_ Authenticator = windowsAccount{}
@@ -186,8 +191,11 @@ func (w windowsAccount) Session(state tls.ConnectionState) (Session, error) {
 
 // authenticate logs in over TLS.
 func (w windowsAccount) authenticate(ctx context.Context, binding []byte, exchange exchangeToken) (*http.Response, error) {
+	w.lockout.Restarted(w.peer, w.peer, time.Unix(0, w.away.Load()))
 	_, _, resp, err := w.handshake(ctx, binding, exchange, func(try *lockout.Try, resp *http.Response) {
 		switch {
+		case resp.StatusCode == http.StatusUnauthorized && try.Starting(): // it may not have reached its domain yet
+			try.RefusedAtStart(errAccountRefused)
 		case resp.StatusCode == http.StatusUnauthorized:
 			try.Refused(errAccountRefused)
 		case answered(resp):

@@ -27,8 +27,10 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/auth/seal"
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/lab/sspi"
+	"github.com/hypervigil/hypervigil/internal/lab/wire"
 	"github.com/hypervigil/hypervigil/internal/lab/wsmanserver"
 	"github.com/hypervigil/hypervigil/internal/test/support/kdctest"
+	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
 )
 
 const (
@@ -542,6 +544,30 @@ func TestNTLMShowsARefusedPasswordOnce(t *testing.T) {
 	current = accountPass
 	if _, err := c.Identify(t.Context()); err != nil {
 		t.Errorf("the right password is held back: %v", err)
+	}
+}
+
+// TestARejectionRightAfterABoot: a machine that has not reached its domain yet rejects the right password. It gets a second try.
+func TestARejectionRightAfterABoot(t *testing.T) {
+	t.Parallel()
+	const password = "not checked yet"
+	n := newNegotiator(t, acceptor(t, sspi.Options{}), false)
+	keeper := lockout.New(lockout.Domain, kitlog.NewNopLogger())
+	elsewhere, err := keeper.Try(t.Context(), "HV2", password)
+	if err != nil {
+		t.Fatal(err)
+	}
+	elsewhere.Accepted()
+	away := servetest.Port(t, wire.Refusing).Addr().String()
+	c := clientOf(t, Options{
+		Addresses: []string{away, address(n.Server)}, Scheme: NTLM, Username: account, Lockout: keeper, Peer: "HV1",
+		Password: func() (string, error) { return password, nil }, TLS: &tls.Config{RootCAs: n.id.pool},
+	})
+	if _, err := c.Identify(t.Context()); Reason(err) != dial.Auth {
+		t.Fatalf("Identify = %v, want %s", err, dial.Auth)
+	}
+	if held, ok := errors.AsType[*lockout.Blocked](keeper.Check("HV1", password)); !ok || time.Until(held.Until) > time.Minute {
+		t.Errorf("after the rejection: %v, want that the password is held back for a minute", held)
 	}
 }
 

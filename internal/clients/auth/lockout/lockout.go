@@ -159,6 +159,7 @@ type account struct {
 	refusals      int
 	at            time.Time // of the last rejection
 	err           error
+	booting       bool // the last rejection came from a peer that was starting
 	pending       *Try
 	retry         retry
 }
@@ -194,6 +195,7 @@ type peerState struct {
 	accepted      time.Time // the last time; zero once the password was rejected
 	refused       error
 	at            time.Time // of the last rejection
+	away          time.Time // see Restarted
 	second        time.Time // from when a second try is allowed; zero if none is
 	doubted       bool      // the rejection is not certain, and counts only until second
 	spare         bool      // the second try was saved for an operator
@@ -304,11 +306,7 @@ func (k *Guard) blocked(now time.Time, peer string, digest [sha256.Size]byte) (*
 		clear(k.peers)
 		k.remember()
 	}
-	p := k.peers[peer]
-	if p == nil {
-		p = &peerState{}
-		k.peers[peer] = p
-	}
+	p := k.peer(peer)
 	if until := p.held(now); !until.IsZero() {
 		return p, &Blocked{Err: p.refused, Until: until}
 	}
@@ -316,8 +314,19 @@ func (k *Guard) blocked(now time.Time, peer string, digest [sha256.Size]byte) (*
 		if until := k.account.held(now, p.authenticated, k.limit()); !until.IsZero() {
 			return p, &Blocked{Err: k.account.err, Until: until}
 		}
+		if until := k.account.at.Add(starting); k.account.booting && k.account.refusals > 0 && p.starts(now) && now.Before(until) {
+			return p, &Blocked{Err: k.account.err, Until: until}
+		}
 	}
 	return p, nil
+}
+
+// peer returns what is known about a peer. The caller holds the lock.
+func (k *Guard) peer(name string) *peerState {
+	if k.peers[name] == nil {
+		k.peers[name] = &peerState{}
+	}
+	return k.peers[name]
 }
 
 // unproven reports whether nobody has accepted the password of a domain account, now or in an earlier run. The caller holds the lock.
@@ -343,8 +352,8 @@ func (k *Guard) decide(now time.Time, peer string, digest [sha256.Size]byte) (*T
 	if k.scope == Domain {
 		pending, doubtful = &k.account.pending, !k.account.authenticated || k.account.refusals > 0
 	}
-	t := &Try{keeper: k, peer: peer, digest: digest, began: now, first: k.unproven(), over: make(chan struct{})}
-	if doubtful {
+	t := &Try{keeper: k, peer: peer, digest: digest, began: now, first: k.unproven(), starts: p.starts(now), over: make(chan struct{})}
+	if doubtful || t.starts {
 		if (*pending).excludes(now) {
 			return nil, nil, *pending
 		}
@@ -363,6 +372,7 @@ type Try struct {
 	digest [sha256.Size]byte
 	began  time.Time
 	first  bool
+	starts bool // see Restarted
 	// retried is set if an operator asked for the try, and is called if the password is accepted.
 	retried func(peer string)
 	sent    atomic.Bool // the password or its proof is leaving
@@ -513,12 +523,6 @@ func (t *Try) RefusedByServer(err error) {
 	t.refused(err, byOperator, func(p *peerState, now time.Time) bool { return now.Sub(p.accepted) <= recent })
 }
 
-// RefusedAtStart is Refused for a peer that started less than two minutes ago and may not have reached its domain yet. If it
-// had accepted the password before, one more try is allowed after a minute.
-func (t *Try) RefusedAtStart(err error) {
-	t.refused(err, starting, func(p *peerState, _ time.Time) bool { return !p.accepted.IsZero() })
-}
-
 // Doubted records a rejection that an attacker may have forged, because it came over HTTP. If nobody has accepted the password yet, it may
 // really be wrong, and Doubted is the same as Refused. If it was accepted before, the account of a domain is not used for this peer for a
 // minute, and still used for all others. That does not lock the account even if the password was changed, because domain controllers do not
@@ -562,6 +566,7 @@ func (t *Try) refused(err error, moment time.Duration, right func(*peerState, ti
 		if a.refused(now, err); t.retried != nil { // the count must not begin again, which would let other peers be asked
 			a.refusals = before + 1
 		}
+		a.booting = moment == starting
 		_ = level.Warn(k.logger).Log("msg", "password rejected, not sent again for now", "peer", t.peer, "until",
 			p.held(now).Format(time.RFC3339), "err", err)
 		return true
