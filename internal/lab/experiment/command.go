@@ -160,7 +160,7 @@ func (o *Options) plan(scenarios []drill.Scenario) (list []setting, notes []stri
 	for _, s := range chosen {
 		noted := false
 		for _, c := range o.rows(s, table) {
-			why := playable(s, c.Expected)
+			why := playable(s, c.Expected, o.profile(model.Quick()))
 			inReal := clock != drill.VirtualClock && why == "" && (!o.All || represents(c))
 			if !noted && !o.All && clock == drill.RealClock && why != "" {
 				notes = append(notes, fmt.Sprintf("%s runs in virtual time only: %s.", s.Name, why))

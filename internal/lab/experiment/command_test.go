@@ -68,6 +68,22 @@ func TestAllIsEveryRowAndOneOfEachClassReally(t *testing.T) {
 	}
 }
 
+// TestAShortenedClusterCannotWaitOutAPartition: it would fail over after 15 s, where Windows waits for 240 s.
+func TestAShortenedClusterCannotWaitOutAPartition(t *testing.T) {
+	t.Parallel()
+	scenarios, err := drill.Scenarios()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for profile, want := range map[string]string{"quick": drill.VirtualClock, "paper": drill.RealClock} {
+		plan, _, err := parsed(t, "--fault=resiliency-239", "--configuration=monitored-host-cluster", "--era=today", "--clock=real",
+			"--trials=1", "--profile="+profile).plan(scenarios)
+		if err != nil || len(plan) != 1 || plan[0].Clock != want {
+			t.Errorf("profile %s: %d trials, %v; want one with the clock %s", profile, len(plan), err, want)
+		}
+	}
+}
+
 func TestWhatCannotBePlayedIsRefused(t *testing.T) {
 	t.Parallel()
 	for want, args := range map[string][]string{

@@ -51,11 +51,14 @@ type real struct {
 }
 
 // playable reports why a row cannot be played on the real clock; empty where it can.
-func playable(s drill.Scenario, e *drill.Expected) string {
+func playable(s drill.Scenario, e *drill.Expected, p model.Profile) string {
 	const longest = 7 * time.Minute
 	for _, step := range s.Steps {
 		if slices.Contains(drill.ChainFaults(), step.Fault) {
 			return "it stops a part of the monitoring"
+		}
+		if step.Fault == "partition" && step.For > 0 && p.Shortened > 1 {
+			return "it needs the whole resiliency period, which the profile " + p.Name + " shortens"
 		}
 	}
 	switch {
