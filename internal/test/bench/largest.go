@@ -76,10 +76,12 @@ func (largest) Instances(_ context.Context, namespace, class string) ([]wsmanser
 			}
 			private := object("MSCluster_Property_Resource_Virtual_Machine", "VmID", fmt.Sprintf("A0000000-0000-4000-8000-%012X", vm),
 				"CheckHeartbeat", 1, "OfflineAction", 1)
-			return object("MSCluster_Resource", "Name", kind+" "+largeVM(vm), "Type", kind, "OwnerGroup", largeVM(vm), "OwnerNode",
+			return object("MSCluster_Resource", "Name", kind+" "+largeVM(vm), "Id", fmt.Sprintf("7a9619ff-8b86-d011-b42d-%012d", i),
+				"Type", kind, "OwnerGroup", largeVM(vm), "OwnerNode",
 				largeNode(vm%largeNodes), "State", 2,
 				"StatusInformation", uint64(384), "LastOperationStatusCode", uint64(0), "PersistentState", true, "PrivateProperties", private)
-		}), object("MSCluster_Resource", "Name", largeWitness, "Type", "File Share Witness", "OwnerGroup", "Cluster Group",
+		}), object("MSCluster_Resource", "Name", largeWitness, "Id", "8b9619ff-8b86-d011-b42d-000000000000",
+			"Type", "File Share Witness", "OwnerGroup", "Cluster Group",
 			"OwnerNode", largeNode(0), "State", 2, "StatusInformation", uint64(0),
 			"LastOperationStatusCode", uint64(0), "PersistentState", true, "PrivateProperties", nil)), nil
 	case "mscluster_clustertoquorumresource":
