@@ -32,7 +32,7 @@ func Messages(s *incident.State, console string, now time.Time) []alertmanager.N
 		}
 		kind, severity, advice := "info", "info", "You do not need to act."
 		if len(o.Problems) > 0 {
-			kind, severity, advice = "tell", "warning", "Check what is not as before. It pages as usual again."
+			kind, severity, advice = "tell", "warning", "Check what is not as before. Alerts page you as usual again."
 		}
 		page := console + "/maintenance#" + m.ID
 		description := strings.Join(m.Details(listed), " ") + " " + advice + " Reason of the maintenance: " + display.Line(m.Reason)
