@@ -3,6 +3,7 @@
 package ctl_test
 
 import (
+	"net/netip"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -24,14 +25,7 @@ func TestCheckupOnWindows(t *testing.T) {
 	wine := newWine(t)
 	program := wine.build(t)
 	realm, names := joined(t, "SQL01")
-	hosts, text := filepath.Join(t.TempDir(), "hosts"), "127.0.0.1 localhost\n"
-	for name, address := range names {
-		text += address.String() + " " + name + "\n"
-	}
-	write(t, hosts, text)
-	if err := syscall.Mount(hosts, "/etc/hosts", "", syscall.MS_BIND, ""); err != nil { // for this test alone
-		t.Fatal(err)
-	}
+	mountHosts(t, names)
 	// At the exit of a program, Wine destroys the locks of MIT Kerberos while another thread may still free a login. MIT Kerberos then ends
 	// the process. Windows has no such library, so that run is repeated.
 	checkup := func(cache string) (out string, err error) {
@@ -68,6 +62,19 @@ func TestCheckupOnWindows(t *testing.T) {
 	out, err = checkup(filepath.Join(t.TempDir(), "none"))
 	if err == nil || !says(out, "a login through remote PowerShell or SSH ends there") {
 		t.Errorf("without a login: %v, %s", err, out)
+	}
+}
+
+// mountHosts lets all programs know these names. Only a test that runs apart may call it.
+func mountHosts(t *testing.T, names map[string]netip.Addr) {
+	t.Helper()
+	hosts, text := filepath.Join(t.TempDir(), "hosts"), "127.0.0.1 localhost\n"
+	for name, address := range names {
+		text += address.String() + " " + name + "\n"
+	}
+	write(t, hosts, text)
+	if err := syscall.Mount(hosts, "/etc/hosts", "", syscall.MS_BIND, ""); err != nil {
+		t.Fatal(err)
 	}
 }
 
