@@ -105,6 +105,9 @@ const never = 1e9
 
 func (l latency) measure(ctx context.Context, b *bench, play experiment.Commands) (outcome, error) {
 	play.Scenario, play.Era, play.Speed, play.Delays = l.scenario, cmp.Or(l.era, play.Era), l.speed, l.delays
+	if l.class == evidence.Network {
+		play.Era = drill.Era2008R2 // today's cluster moves the VM by itself, so there would be no command
+	}
 	if l.etcd {
 		program := os.Getenv("ETCD")
 		if program == "" {
