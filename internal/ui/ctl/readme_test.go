@@ -3,6 +3,7 @@
 package ctl_test
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"os/exec"
@@ -77,12 +78,12 @@ func serveAsPrinted(t *testing.T, clone, line string) {
 	var ended error
 	over := make(chan struct{})
 	go func() { ended = serve.Wait(); close(over); stop() }()
-	const healthy = "All 5 SQL Servers are healthy"
+	const healthy = "All 5 SQL Servers and all 5 services are healthy"
 	var status string
 	for ctx.Err() == nil && !strings.Contains(status, healthy) {
 		time.Sleep(time.Second)
-		out, _ := shell(t.Context(), clone, "build/bin/hypervigil status").CombinedOutput() // it fails until the console listens
-		status = string(out)
+		out, _ := shell(t.Context(), clone, "build/bin/hypervigil status").Output() // it fails until the console listens
+		status = cmp.Or(string(out), status)
 	}
 	_ = serve.Process.Signal(syscall.SIGINT) // it may have ended before
 	<-over
