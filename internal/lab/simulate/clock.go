@@ -18,7 +18,7 @@ import (
 
 // ownTime matches the JSON members that are the receiver's own times in the records of incidents, pauses, maintenances, clusters and the
 // dead-man's switch. The empty name matches a record that is only a time.
-var ownTime = regexp.MustCompile(`^(at|since|until|started|ended|made|expires|used|brake|next|[a-z]+_(at|since)|)$`)
+var ownTime = regexp.MustCompile(`^(at|since|until|started|ended|made|expires|used|brake|next|last|[a-z]+_(at|since)|)$`)
 
 // ahead moves the receiver's own times in a record. Those of other clocks stay.
 func ahead(record []byte, by time.Duration) json.RawMessage {
@@ -87,7 +87,7 @@ func (w *run) clockSetBack(by time.Duration) {
 	w.crash(w.between(time.Second, 2*time.Minute))
 	for key, value := range w.disk {
 		kind, _, _ := strings.Cut(key, "/")
-		if !slices.Contains([]string{"incident", "pause", "maintenance", "cluster", "watchdog"}, kind) {
+		if !slices.Contains([]string{"incident", "pause", "maintenance", "cluster", "watchdog", "jumps"}, kind) {
 			continue
 		}
 		b, err := json.Marshal(value)

@@ -117,7 +117,7 @@ func (w *run) misdateLedger(by time.Duration) {
 	for key := range w.disk {
 		kind, id, _ := strings.Cut(key, "/")
 		_, applies := w.state.Pauses[id]
-		if (kind == "pause" && applies) || slices.Contains([]string{"incident", "maintenance", "cluster", "watchdog"}, kind) {
+		if (kind == "pause" && applies) || slices.Contains([]string{"incident", "maintenance", "cluster", "watchdog", "jumps"}, kind) {
 			w.disk[key] = ahead(w.disk.encoded(key), by)
 		}
 	}

@@ -51,8 +51,10 @@ func transitionByHand(in *Input, snap *evidence.Snapshot) Verdict {
 	}
 	o, vm := in.VMStats.PlannedShutdown, in.Subject.VM.Name
 	began := snap.Host.At.Add(-snap.Host.Value.Uptime)
-	if e, ok := newestEvent(o.Value.Events); ok && e.At.After(began) && in.Now.Before(e.At.Add(guestTransition)) {
-		return hold("shutdown", e.At.Add(guestTransition), "the guest is already shutting down or restarting (event %d, %s)", e.ID, e.Source).
+	e, _ := newestEvent(o.Value.Events)
+	logged := in.dated(e.At)
+	if logged.After(began) && in.Now.Before(logged.Add(guestTransition)) {
+		return hold("shutdown", logged.Add(guestTransition), "the guest is already shutting down or restarting (event %d, %s)", e.ID, e.Source).
 			withHint("if the guest does not come back, look at the VM's screen (vmconnect)")
 	}
 	switch {

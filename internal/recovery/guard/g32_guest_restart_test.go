@@ -123,3 +123,17 @@ func TestAGuestThatDoesNotComeToTheEndOfItsShutdown(t *testing.T) {
 		}
 	}
 }
+
+// The receiver's clock has jumped forward by an hour, and that of the guest has not.
+func TestAResetByHandWaitsForAShutdownAfterAJump(t *testing.T) {
+	t.Parallel()
+	in := ending(remedy.ResetVM, evidence.Planned)
+	in.ByHand = &guard.ByHand{By: "ada"}
+	in.Opened = now
+	in.ClockAhead = time.Hour
+	latest(func(r *evidence.Snapshot) { r.Host.Value.Uptime = 10 * time.Minute })(&in)
+	in.VMStats.PlannedShutdown = known(wmi.PlannedShutdown{Events: []wmi.Event{{ID: 1074, At: now.Add(-61 * time.Minute)}}})
+	if v := says(t, "G32", in); v.Outcome != guard.Hold || v.Reason != "shutdown" {
+		t.Errorf("G32 = %s %q (%s), want a wait for the shutdown", v.Outcome, v.Reason, v.Detail)
+	}
+}

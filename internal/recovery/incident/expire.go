@@ -101,6 +101,7 @@ func (st *stepper) expire() {
 		}
 	}
 	st.expireLapsed()
+	st.expireJumps()
 	for _, id := range sortedKeys(st.s.Pauses) {
 		if p := st.s.Pauses[id]; !p.Expires.After(st.now) {
 			p.Expires = st.now

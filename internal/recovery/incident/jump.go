@@ -22,13 +22,24 @@ type ClockJumped struct {
 	By time.Duration
 }
 
-// Jumps is what this process knows about the jumps of its clock.
+// Jumps is what the receiver knows about the jumps of its clock. The ledger keeps it for doubtFor (jump_record.go).
 type Jumps struct {
 	// Last is when the newest happened, and By how far it went.
 	Last time.Time     `json:"last"`
 	By   time.Duration `json:"by_ns"`
 	// Ahead is how far the clock has jumped forward and not back again.
 	Ahead time.Duration `json:"ahead_ns,omitempty"`
+	// Behind is how far the clock has jumped back and not forward again. A jump that only undoes one forward does not count.
+	Behind time.Duration `json:"behind_ns,omitempty"`
+	// Stored says that the ledger has the record.
+	Stored bool `json:"stored,omitempty"`
+}
+
+// after is what is known after one more jump.
+func (j Jumps) after(by time.Duration, now time.Time) Jumps {
+	ahead := max(0, j.Ahead+by)
+	undone := max(0, j.Ahead-ahead)
+	return Jumps{Last: now, By: by, Ahead: ahead, Behind: max(0, j.Behind-by-undone), Stored: true}
 }
 
 // doubtFor is how long after a jump the receiver assumes that its clock may be ahead of the others.
@@ -87,7 +98,7 @@ func (st *stepper) clockJumped(e ClockJumped) {
 		return
 	}
 	before := st.s.Jumps
-	st.s.Jumps = Jumps{Last: st.now, By: e.By, Ahead: max(0, before.Ahead+e.By)}
+	st.noteJump(e.By)
 	s := shift{by: e.By, started: st.s.Started, restored: st.s.Jumps.Ahead - before.Ahead}
 	st.audit(nil, audit.Entry{Event: "clock jumped", Detail: st.s.Jumps.Describe()})
 	st.emit(LogLine{Message: "clock jumped", Keys: []any{"by", e.By.Round(time.Millisecond).String()}})
@@ -98,6 +109,15 @@ func (st *stepper) clockJumped(e ClockJumped) {
 		st.emit(Put{Key: watchdogKey, Value: st.s.LastWatchdog})
 	}
 	st.s.wake = time.Time{}
+	st.shiftRecords(s)
+	for _, i := range st.open(every) {
+		st.readAgain(i)
+	}
+	st.maintain()
+}
+
+// shiftRecords moves everything that the ledger keeps to the new clock.
+func (st *stepper) shiftRecords(s shift) {
 	st.shiftPauses(s)
 	st.shiftMaintenances(s)
 	for _, name := range sortedKeys(st.s.Clusters) {
@@ -110,10 +130,6 @@ func (st *stepper) clockJumped(e ClockJumped) {
 		i, _ := st.incident(old.ID)
 		i.shift(s)
 	}
-	for _, i := range st.open(every) {
-		st.readAgain(i)
-	}
-	st.maintain()
 }
 
 func (st *stepper) shiftPauses(s shift) {
@@ -142,6 +158,10 @@ func (st *stepper) shiftMaintenances(s shift) {
 		m.Until = moved(m.Until, by)
 		m.Ended = moved(m.Ended, by)
 		st.putMaintenance(m)
+		keptItsDate := by == 0
+		if keptItsDate {
+			st.resumeMaintenance(m)
+		}
 	}
 }
 
@@ -238,8 +258,8 @@ func (st *stepper) readAgain(i *Incident) {
 // continuous is since when the receiver has watched without a gap.
 func (s *State) continuous() time.Time { return latest(s.Started, s.Jumps.Last) }
 
-// A receiver that starts with a clock that is ahead finds pauses and limits that seem to be over. They stay in the ledger for doubtFor, and apply
-// again if the clock is set back.
+// A receiver that starts with a clock that is ahead finds pauses, maintenances and limits that seem to be over. They stay in the ledger for doubtFor,
+// and apply again if the clock is set back.
 
 // startDoubted reports whether that time still runs.
 func (s *State) startDoubted(now time.Time) bool { return now.Sub(s.Started) <= doubtFor }
@@ -261,6 +281,21 @@ func (st *stepper) reviveLapsed() {
 			st.paused(PauseSet{Pause: p})
 		}
 	}
+}
+
+// resumeMaintenance lets a maintenance run again that only seemed to be over, because the clock was ahead at a start.
+func (st *stepper) resumeMaintenance(m Maintenance) {
+	ranOut := m.Ended.Equal(m.Until)
+	due := !st.now.Before(m.Since) && st.now.Before(m.Until)
+	if !ranOut || !due {
+		return
+	}
+	m.Ended = time.Time{}
+	m.Outcome = nil
+	m.after = nil
+	m.Before, _ = st.s.noted(&m, st.now)
+	st.putMaintenance(m)
+	st.auditMaintenance(&m, "maintenance started", m.Starter(), "again after the clock was set back, until "+m.Until.Format(time.RFC3339))
 }
 
 // expireLapsed ends those pauses for good.

@@ -88,3 +88,76 @@ func TestAShutdownIsFoundAfterAJump(t *testing.T) {
 		t.Errorf("G31 = %+v, commands %q; want shut_down and no command", g31, w.methods())
 	}
 }
+
+// A restart is the usual cure for a wrong clock.
+func TestBrakesOutlastAJumpBackThatARestartCorrects(t *testing.T) {
+	t.Parallel()
+	w := braked(t)
+	wantPause, wantAction := left(w)
+	w.jump(-farAhead)
+	w.boot() // the clock is still wrong
+	w.now = w.now.Add(farAhead)
+	for range 2 {
+		w.boot()
+		if pause, action := left(w); pause != wantPause || action != wantAction {
+			t.Errorf("the pause lasts %s, and the action is %s old; want %s and %s", pause, action, wantPause, wantAction)
+		}
+	}
+}
+
+func TestTheLedgerKeepsAJumpForADay(t *testing.T) {
+	t.Parallel()
+	w := readyHarness(t)
+	w.jump(time.Hour)
+	w.boot()
+	if ahead := w.state.Jumps.Ahead; ahead != time.Hour {
+		t.Errorf("after a restart the clock may be %s ahead, want 1h", ahead)
+	}
+	w.now = w.now.Add(25 * time.Hour)
+	w.boot()
+	if record := w.records["jumps"]; record != nil {
+		t.Errorf("after 25 h the ledger still has %s", record)
+	}
+}
+
+func TestAMaintenanceReturnsAfterAStartWithAClockThatWasAhead(t *testing.T) {
+	t.Parallel()
+	for name, correct := range map[string]func(*harness){
+		"while the receiver runs": func(w *harness) { w.jump(-farAhead) },
+		"while it is down": func(w *harness) {
+			w.now = w.now.Add(-farAhead)
+			w.boot()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := readyHarness(t)
+			w.maintain(8*time.Hour, "HV1")
+			until := w.state.Maintenance("M").Until
+			w.advance(time.Minute)
+			w.now = w.now.Add(farAhead)
+			w.boot()
+			w.advance(10 * time.Minute)
+			correct(w)
+			m := w.state.Maintenance("M")
+			if !w.covered("HV1", "") || !m.Until.Equal(until) {
+				t.Errorf("maintenance %+v, want it to run until %s", m, until)
+			}
+			if m.Before == nil || m.Outcome != nil {
+				t.Errorf("maintenance %+v, want a comparison at its end", m)
+			}
+		})
+	}
+}
+
+func TestAJumpBackResumesNoMaintenanceOfEarlierDays(t *testing.T) {
+	t.Parallel()
+	w := readyHarness(t)
+	w.maintain(time.Hour, "HV1")
+	w.now = w.now.Add(48 * time.Hour)
+	w.boot()
+	w.jump(-farAhead)
+	if m := w.state.Maintenance("M"); m.Running(w.now) {
+		t.Errorf("it runs again: %+v", m)
+	}
+}

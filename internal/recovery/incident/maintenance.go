@@ -272,6 +272,9 @@ func (st *stepper) maintain() {
 		if len(all)-n > keepMaintenances {
 			expires = m.Until.Add(LongestMaintenance)
 		}
+		if m.Until.Before(st.s.Started) { // the clock may have been ahead at the start
+			expires = latest(expires, st.s.Started.Add(doubtFor))
+		}
 		switch {
 		case m.Ended.IsZero():
 			again(m.Until)

@@ -259,7 +259,9 @@ func TestAMaintenanceAlwaysEnds(t *testing.T) {
 	if o := w.state.Maintenance("M").Outcome; o == nil || !slices.Contains(o.Problems, "SQL01 could not be read in time.") {
 		t.Errorf("outcome without any answer: %+v", o)
 	}
-	if m := restart(start.AddDate(0, 2, 0)); m != nil || w.records["maintenance/M"] != nil {
+	restart(start.AddDate(0, 2, 0))
+	w.step(incident.Ticked{At: incident.At(w.now.Add(25 * time.Hour))}) // until then, the clock may be wrong
+	if m := w.state.Maintenance("M"); m != nil || w.records["maintenance/M"] != nil {
 		t.Errorf("it is kept for months: %+v", m)
 	}
 }

@@ -40,6 +40,7 @@ func Restore(cfg *config.Config, records []Record, epoch uint64, now time.Time) 
 	st := &stepper{s: s, now: now}
 	st.audit(nil, audit.Entry{Event: "receiver started"})
 	st.migrate(old)
+	st.recallJumps()
 	st.setBack()
 	st.setAsideLapsed()
 	st.recallRights()
@@ -48,6 +49,9 @@ func Restore(cfg *config.Config, records []Record, epoch uint64, now time.Time) 
 	}
 	st.orphans()
 	st.reloadLadders()
+	for _, m := range st.s.Maintenances {
+		st.resumeMaintenance(*m)
+	}
 	st.setBackMaintenances()
 	st.maintain()
 	st.notified(Notified{Alerts: old.alerts})
@@ -110,6 +114,8 @@ func (s *State) restore(r Record, old *schema2) error {
 			return err
 		}
 		s.LastWatchdog, s.WatchdogMissing = missingSince(s.Started, s.LastWatchdog), true
+	case jumpsKey:
+		return json.Unmarshal(r.Value, &s.Jumps)
 	case "maintenance":
 		return s.restoreMaintenance(r)
 	case "pause":
