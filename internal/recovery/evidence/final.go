@@ -85,10 +85,14 @@ func (q Query) has(a Answer) bool {
 
 // only is the query for these readings alone.
 func (q Query) only(answers []Answer) Query {
+	withLog := slices.Contains(q.Fields, FieldEvents)
 	q.Fields, q.Nodes, q.Prepare = nil, nil, false
 	for _, a := range answers {
 		if !slices.Contains(q.Fields, a.Field) {
 			q.Fields = append(q.Fields, a.Field)
+		}
+		if a.Field == FieldService && withLog { // the log explains the state, so it must not be older
+			q.Fields = append(q.Fields, FieldEvents)
 		}
 		if a.Field == FieldViews {
 			q.Nodes = append(q.Nodes, a.Node)
@@ -115,12 +119,18 @@ func (r *Snapshot) Split(field Field, node string) (last Answer, others []Answer
 }
 
 // Update replaces the readings that a later turn has made again. A view that fails does not replace one that was known: nodes that do not
-// answer are ignored, so that what the first one showed would be lost.
+// answer are ignored, so that what the first one showed would be lost. Nothing replaces a successful login to another instance.
 func (r *Snapshot) Update(turn Query, later Snapshot) {
 	views := maps.Clone(r.Views)
 	for node, v := range later.Views {
 		if v.Known() {
 			views[node] = v
+		}
+	}
+	siblings := maps.Clone(r.Siblings)
+	for instance, login := range later.Siblings {
+		if !siblings[instance].Value.Up {
+			siblings[instance] = login
 		}
 	}
 	from, to := reflect.ValueOf(&later).Elem(), reflect.ValueOf(r).Elem()
@@ -129,7 +139,9 @@ func (r *Snapshot) Update(turn Query, later Snapshot) {
 			to.Field(n).Set(from.Field(n))
 		}
 	}
-	if r.Views = views; later.Finished.After(r.Finished) {
+	r.Views = views
+	r.Siblings = siblings
+	if later.Finished.After(r.Finished) {
 		r.Finished = later.Finished
 	}
 }

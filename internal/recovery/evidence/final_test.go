@@ -62,3 +62,13 @@ func TestUpdateKeepsWhatWasNotReadAgain(t *testing.T) {
 		t.Errorf("times after Update = %v, want %v", got, want)
 	}
 }
+
+func TestUpdateKeepsALoginToAnotherInstance(t *testing.T) {
+	t.Parallel()
+	up := Reading[Login]{Value: Login{Up: true}}
+	r := Snapshot{Siblings: map[string]Reading[Login]{"A": up, "B": {}}}
+	r.Update(Query{Fields: []Field{FieldSiblings}}, Snapshot{Siblings: map[string]Reading[Login]{"A": {}, "B": up}})
+	if !r.Siblings["A"].Value.Up || !r.Siblings["B"].Value.Up {
+		t.Errorf("logins after Update = %+v, want both up", r.Siblings)
+	}
+}

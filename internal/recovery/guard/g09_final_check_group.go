@@ -34,6 +34,9 @@ func (in *Input) movable(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
 	case in.class().GuestDead && snap.Host.Value.Heartbeat == wmi.HeartbeatOK:
 		return refuse("heartbeat", "the guest's heartbeat is OK again")
 	}
+	if v, over := in.over(snap); over && in.class().Hangs { // its health reports may have resumed
+		return v
+	}
 	if v, taken := in.taken(snap); taken && in.ran() && cmd.Boots() {
 		return v
 	}

@@ -3,6 +3,7 @@ package guard
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
@@ -75,6 +76,9 @@ func (in *Input) dumpSince(snap *evidence.Snapshot, cmd remedy.Command) Verdict 
 	return outdatesPlan(in.dumping(snap))
 }
 
+// pollDelay is how long after its start a background reading can arrive, so that the decision has not seen it.
+const pollDelay = 30 * time.Second
+
 // backupSince looks at the background readings since the plan. A SQL Server with an internal error still takes new work.
 func (in *Input) backupSince(cmd remedy.Command) Verdict {
 	if !in.interrupts(cmd) || in.ByHand != nil {
@@ -83,7 +87,7 @@ func (in *Input) backupSince(cmd remedy.Command) Verdict {
 	for _, instance := range in.endangered() {
 		w := in.VMStats.Work[instance]
 		busy := w.Value.Backup || w.Value.Restore || w.Value.Recovering
-		if busy && w.At.After(in.Planned) {
+		if busy && w.At.After(in.Planned.Add(-pollDelay)) {
 			return refuse(reasonWorkBegan, "instance %s has begun a backup, a restore or a recovery", instance)
 		}
 	}
@@ -91,19 +95,24 @@ func (in *Input) backupSince(cmd remedy.Command) Verdict {
 }
 
 func (in *Input) siblingSince(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
-	approved := slices.ContainsFunc(in.Proposed, func(v Verdict) bool { return v.Guard == "G34" })
-	if !in.looksAtSiblings(cmd) || approved {
-		return pass("the command interrupts no other instance without an approval")
+	if !in.looksAtSiblings(cmd) {
+		return pass("the command interrupts no other instance")
 	}
 	for _, instance := range slices.Sorted(maps.Keys(snap.Siblings)) {
 		switch v := in.sibling(instance, snap.Siblings[instance]); {
+		case in.accepted(instance, reasonSiblingWorks), in.accepted(instance, v.Reason):
 		case v.Unread():
 			return v
 		case v.Stops():
 			return refuse(reasonSiblingWorks, "%s", v.Detail)
 		}
 	}
-	return pass("no other instance works")
+	return pass("no other instance works, or an operator has accepted that")
+}
+
+// accepted reports whether the approved plan has named this reason about another instance.
+func (in *Input) accepted(instance, reason string) bool {
+	return slices.ContainsFunc(in.Proposed, func(v Verdict) bool { return slices.Contains(v.Instances, InstanceReason{instance, reason}) })
 }
 
 // outdatesPlan turns a wait for work into the end of the plan. The work may take long, and all safety checks decide again after it.

@@ -49,7 +49,7 @@ func approval(in *Input) Verdict {
 	var asked []string
 	for _, v := range in.Proposed {
 		if !in.named(v) {
-			asked = append(asked, v.Guard+" "+v.Reason)
+			asked = append(asked, v.Asks()...)
 		}
 	}
 	if len(asked) == 0 && in.Rejected == "" {

@@ -31,7 +31,9 @@ func (in *Input) asksAboutSiblings() bool {
 // siblings is G34. A rung that ends the whole VM ends every instance in it, so that an operator has to approve it if another
 // instance still works.
 func siblings(in *Input, snap *evidence.Snapshot) Verdict {
-	verdicts, others := []Verdict{}, 0
+	var verdicts []Verdict
+	var toApprove []InstanceReason
+	others := 0
 	for _, instance := range in.Instances {
 		l, asked := snap.Siblings[instance]
 		switch {
@@ -41,11 +43,11 @@ func siblings(in *Input, snap *evidence.Snapshot) Verdict {
 			l = snap.Login // the snapshot's own login
 		}
 		others++
-		login, works := in.sibling(instance, l), in.siblingWorks(instance, l, snap)
-		verdicts = append(verdicts, login, works)
-		looksDead := login.Outcome == Pass && works.Outcome == Pass
-		if looksDead && in.asksAboutSiblings() && !mutantIgnores("witness") {
-			verdicts = append(verdicts, in.siblingWitnessed(instance, snap))
+		for _, v := range in.aboutSibling(instance, l, snap) {
+			verdicts = append(verdicts, v)
+			if v.Outcome == Propose {
+				toApprove = append(toApprove, InstanceReason{instance, v.Reason})
+			}
 		}
 	}
 	for _, instance := range slices.Sorted(maps.Keys(snap.Siblings)) {
@@ -62,8 +64,20 @@ func siblings(in *Input, snap *evidence.Snapshot) Verdict {
 			}
 		}
 		all.Detail = strings.Join(details, "; ")
+		all.Instances = toApprove
 	}
 	return all
+}
+
+// aboutSibling asks the port of another instance and, if it looks dead there, the guest.
+func (in *Input) aboutSibling(instance string, l evidence.Reading[evidence.Login], snap *evidence.Snapshot) []Verdict {
+	login := in.sibling(instance, l)
+	works := in.siblingWorks(instance, l, snap)
+	looksDead := login.Outcome == Pass && works.Outcome == Pass
+	if looksDead && in.asksAboutSiblings() && !mutantIgnores("witness") {
+		return []Verdict{login, works, in.siblingWitnessed(instance, snap)}
+	}
+	return []Verdict{login, works}
 }
 
 // siblingsByHand is G34 for an action by hand. If the VM has several instances, each one that may be working must be confirmed.

@@ -16,10 +16,11 @@ func setupGuard() Guard {
 // setup is G37. While SQL Server's setup installs an update, it stops and starts the instance and runs scripts in it.
 // Starting or stopping the instance meanwhile would leave it half updated.
 func setup(in *Input, snap *evidence.Snapshot) Verdict {
+	guestAnswers := snap.Dumps.Known() // to the same kind of query
 	switch s := snap.Setup; {
 	case len(s.Value) > 0:
 		return hold("setup", in.retrySoon(), "SQL Server's setup has been running in the guest since %s", in.clock(s.Value[0].Created))
-	case !s.Known() && in.Rung.Kind() == config.OnService:
+	case !s.Known() && (in.Rung.Kind() == config.OnService || guestAnswers):
 		return hold(reasonUnreadable, in.retrySoon(), "cannot read whether SQL Server's setup is running: %s", s.Why())
 	case !s.Known(): // the rung is for a guest that does not answer, or it moves the VM without interrupting it
 		return pass("the guest does not report whether SQL Server's setup is running")

@@ -45,6 +45,23 @@ type Verdict struct {
 	Command string    `json:"unblock_command,omitempty"` // the command at its end, if there is one
 	// Confirm lists what an operator has to confirm so that an action by hand may start; nothing else prevents it then.
 	Confirm []Confirmation `json:"confirm,omitempty"`
+	// Instances lists the other instances that need the approval (G34). An approval covers no others.
+	Instances []InstanceReason `json:"instances,omitempty"`
+}
+
+// InstanceReason is why the interruption of another instance needs an approval.
+type InstanceReason struct {
+	Instance string `json:"instance"`
+	Reason   string `json:"reason"`
+}
+
+// Asks lists what an approval of the verdict has to cover.
+func (v Verdict) Asks() []string {
+	asks := []string{v.Guard + " " + v.Reason}
+	for _, other := range v.Instances {
+		asks = append(asks, v.Guard+" "+other.Reason+" "+other.Instance)
+	}
+	return asks
 }
 
 // Stops reports whether the verdict delays or prevents a command.

@@ -92,7 +92,7 @@ func (st *stepper) offer(i *Incident, in *guard.Input, plan *draft) {
 	o := &Offer{Rung: in.Rung, Owner: st.owner(i), Commands: commands, Made: st.now, Expires: st.now.Add(guard.ApprovalFor)}
 	o.Plan = planHash(i, o.Rung, o.Owner, commands)
 	for _, v := range i.proposed() {
-		o.Wanted = append(o.Wanted, v.Guard+" "+v.Reason)
+		o.Wanted = append(o.Wanted, v.Asks()...)
 	}
 	i.Offer = o
 	st.timeline(i, "offered", fmt.Sprintf("%s, which can be approved until %s", guard.ShortPlan(o.Plan), display.Clock(o.Expires, st.now)))
