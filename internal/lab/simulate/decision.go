@@ -233,10 +233,10 @@ func (j *invariants) cutOff(id string, plan time.Time) bool {
 	})
 }
 
-// takesLong reports whether an incident only waits for a move that is queued, or for a command that has taken long.
+// takesLong reports whether an incident only waits for a move that is queued, or for a command that has taken long, answered or not.
 func (w *run) takesLong(i *incident.Incident) bool {
 	return slices.ContainsFunc(i.Commands, func(a incident.CommandRecord) bool {
-		waits := a.State == incident.Observed || a.State == incident.Unknown && endsRun(a.Command.Method)
+		waits := a.State == incident.Observed || a.State == incident.Unknown
 		return waits && (!a.Queued.IsZero() || w.now.Sub(a.Issued) > min(longAction, a.Command.Limit()))
 	})
 }

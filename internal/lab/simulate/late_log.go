@@ -125,7 +125,23 @@ func (j *invariants) startsStoppedAgent(e incident.Order, v *model.VM, d *model.
 	class, _ := guard.ClassOf(i.Fault)
 	crashedLater := newestCrash(v).Sub(stopped) > 2*time.Second && i.OpenedAt.After(stopped)
 	ours := slices.ContainsFunc(j.sent, func(c sent) bool { return c.incident == e.Incident && c.method != remedy.StartService })
-	if crashedLater && class.Server == guard.ServerEnded && !ours {
+	if crashedLater && class.Server == guard.ServerEnded && !ours && !j.stillStoppingAtCrash(v, d) {
 		w.breaks(agentLeftAlone, "%s/%d: an operator stopped %s at %s", e.Incident, e.Number, d.Name, stopped.Sub(epoch))
 	}
+}
+
+// stillStoppingAtCrash reports whether an operator's stop of a service began before a crash and ended after it. Windows logs only the
+// end, so this stop looks like one that follows the crash (docs/reference/safety-checks.md, G31).
+func (j *invariants) stillStoppingAtCrash(v *model.VM, d *model.Service) bool {
+	crashed := false
+	for _, e := range v.Events {
+		switch {
+		case e.At.Before(j.stoppedAt(v, d)):
+		case (wmi.Event{ID: e.ID}).Crash():
+			crashed = true
+		case e.ID == wmi.EventStateChange && e.Strings[0] == d.Display:
+			return crashed
+		}
+	}
+	return false
 }

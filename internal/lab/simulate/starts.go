@@ -92,7 +92,7 @@ func (j *invariants) follower(e incident.Order, a incident.CommandRecord, key st
 		w.breaks(inMode, "%s: in mode %s", key, mode)
 	case j.pausedBy(&i, a.Planned) != "" && j.pausedBy(&i, s.asked) != "":
 		w.breaks(notPaused, "%s: %s", key, j.pausedBy(&i, s.asked))
-	case j.byPerson[d].After(d.Created) && j.byPerson[d].Before(s.created) && j.byPerson[d].Before(i.OpenedAt):
+	case j.byPerson[d].After(d.Created) && j.byPerson[d].Before(s.created) && j.byPerson[d].Before(i.OpenedAt) && !j.stillStoppingAtCrash(v, d):
 		w.breaks(deliberate, "%s: somebody stopped it before SQL Server crashed", key)
 	case j.byPerson[d].After(d.Created) && j.byPerson[d].Sub(newestCrash(v)) > model.AgentNotices+10*time.Second:
 		w.breaks(deliberate, "%s: somebody stopped it long after SQL Server had crashed", key)

@@ -62,15 +62,19 @@ func (in *Input) taken(snap *evidence.Snapshot) (Verdict, bool) {
 // ran reports whether the service is running in this class of fault.
 func (in *Input) ran() bool { return in.class().Server == ServerRuns }
 
-// hadFailed reports whether the service had an exit code of a failure when the plan was made, and nothing was sent since. If that code is
-// gone, somebody has started the service.
-func (in *Input) hadFailed() bool {
+// stoppedAgain reports whether somebody has started and stopped the service since the plan was made. It has exit code 0 now. Either it
+// had another code then, or the log has a newer stop.
+func (in *Input) stoppedAgain(snap *evidence.Snapshot) bool {
 	n := len(in.Snapshots) // the last one is the final check's
 	if in.Begun || in.ByHand != nil || n < 2 {
 		return false
 	}
-	planned := in.Snapshots[n-2].Service
-	return planned.Known() && planned.Value.ExitCode != wmi.ExitOK
+	planned := in.Snapshots[n-2]
+	if planned.Service.Known() && planned.Service.Value.ExitCode != wmi.ExitOK {
+		return true
+	}
+	stop := snap.Stop.Value
+	return stop.Cause == wmi.StopDeliberate && stop.Event.At.After(planned.Stop.Value.Event.At)
 }
 
 // reasonStopped is G9's reason for a service that somebody has stopped since the plan was made.
@@ -102,8 +106,12 @@ func (in *Input) startable(snap *evidence.Snapshot, cmd remedy.Command) Verdict 
 	switch service.Value.State {
 	case wmi.ServiceStopped:
 		stoppedCleanly := cmd.Service == in.Service && service.Value.ExitCode == wmi.ExitOK && !in.StoppedByUs
-		if stoppedCleanly && (in.ran() || in.hadFailed()) {
+		if stoppedCleanly && (in.ran() || in.stoppedAgain(snap)) {
 			return refuse(reasonStopped, "somebody stopped service %s since the plan was made", cmd.Service)
+		}
+		if stoppedCleanly && snap.Stop.Detail == evidence.StillReading {
+			return hold(reasonUnreadable, in.retrySoon(), "somebody may have started and stopped service %s: the guest's event log has not "+
+				"answered yet", cmd.Service)
 		}
 		if in.ofService() {
 			if v := in.required(snap); v.Outcome != Pass {

@@ -317,6 +317,14 @@ func LooksStopped(snap *evidence.Snapshot) bool {
 	return snap.Service.Value.StoppedWithoutError() && snap.Stop.Value.Cause != wmi.StopFailed
 }
 
+// FailedWithCode reports whether a service is meant to run, and has an exit code that no deliberate stop leaves.
+func FailedWithCode(s wmi.Service) bool {
+	if s.State != wmi.ServiceStopped || s.StartMode != "Auto" {
+		return false
+	}
+	return !s.StoppedWithoutError() && s.ExitCode != exitProcessAborted
+}
+
 func newestEvent(events []wmi.Event) (wmi.Event, bool) {
 	var newest wmi.Event
 	for _, e := range events {

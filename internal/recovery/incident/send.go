@@ -53,6 +53,10 @@ func (st *stepper) finalQuery(i *Incident, a *CommandRecord) evidence.Query {
 	if a.Command.OfService && a.Command.Method == remedy.StartService { // Windows would start these as well
 		query.Fields = append(query.Fields, evidence.FieldRequired)
 	}
+	startsItself := a.Command.Method == remedy.StartService && query.Last == evidence.FieldService
+	if startsItself && i.Service.StoppedWithoutError() && !i.underway() { // only the log shows that somebody has started and stopped it
+		query.Fields = append(query.Fields, evidence.FieldEvents)
+	}
 	if a.Command.Boots() && i.class().Server == guard.ServerRuns { // somebody may have begun to stop it
 		query.Fields = append(query.Fields, evidence.FieldService)
 	}

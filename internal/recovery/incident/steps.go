@@ -214,7 +214,7 @@ func (st *stepper) outdateStop(i *Incident, snap *evidence.Snapshot) {
 	stop := snap.Stop.Value
 	notStarted := stop.Cause == wmi.StopUnknown && i.stoppedBefore(stop.Boot)
 	startFailed := stop.Cause == wmi.StopFailed && !stop.Event.Crash()
-	runWanted := notStarted || startFailed
+	runWanted := notStarted || startFailed || guard.FailedWithCode(snap.Service.Value)
 	if !i.Deliberate || !runWanted {
 		return
 	}

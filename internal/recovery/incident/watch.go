@@ -8,7 +8,9 @@ import (
 // watchNeeds lists the readings for the health check, for the guard that blocked the rung, and for a plan that waits for an approval.
 func (st *stepper) watchNeeds(i *Incident, query *evidence.Query) {
 	st.healthNeeds(i, query)
-	if i.Fault.OfService() && len(i.Ladder) == 0 { // no safety check asks for the log, and only that shows a stop on purpose
+	// Only the log shows a stop on purpose, and a failed start after it. The safety check that blocks may not ask for the log.
+	unchecked := i.Fault.OfService() && len(i.Ladder) == 0
+	if unchecked || i.Deliberate {
 		query.Fields = evidence.Unique(query.Fields, []evidence.Field{evidence.FieldEvents})
 	}
 	if v, ok := i.obstacle(); ok {

@@ -524,3 +524,61 @@
     - {at: 1m29.453s, kind: fault, vm: SQL02, instance: MSSQLSERVER, what: service-crash}
     - {at: 1m29.839s, kind: fault, vm: SQL04, what: service-crash}
     - {at: 2m18.473s, kind: fault, vm: SQL02, instance: MSSQLSERVER, what: service-crash, for: 19.655s}
+- name: the judge held a move against G16 whose answer was lost half an hour before
+  variant: from rung to rung
+  seed: 1798482042982316070
+  quirks: [query-fails-after-move]
+  paced: true
+  ops:
+    - {at: 10.66s, kind: fate, what: node}
+    - {at: 10.66s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: vm-at-work, component: migration, for: 46.684s}
+    - {at: 49.05s, kind: fate, vm: SQL01, node: HV3, instance: MSSQLSERVER, what: kept, for: 1.921s}
+    - {at: 52.251s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: guest-crash}
+    - {at: 2m14.367s, kind: start, vm: SQL03, instance: MSSQLSERVER, when: PLANNED}
+    - {at: 2m14.367s, kind: ledger, for: 7.107s, when: PLANNED}
+    - {at: 2m14.367s, kind: approve, vm: SQL03, what: once, when: OFFERED}
+    - {at: 2m15.367s, kind: fault, vm: SQL03, instance: REPORTING, what: service-crash}
+    - {at: 2m34.367s, kind: crash, what: after, for: 30m0s}
+    - {at: 35m14.367s, kind: ack}
+- name: the judge held a start against G16 whose answer was lost 15 min before
+  variant: virtual machines only
+  seed: 1798482111101859082
+  quirks: [load-of-host]
+  paced: true
+  ops:
+    - {at: 12.27s, kind: fault, vm: SQL02, instance: MSSQLSERVER, what: host-starved, for: 1m12.232s}
+    - {at: 1m34.132s, kind: ack}
+    - {at: 1m45.625s, kind: broken, vm: SQL03, for: 2m21.951s}
+    - {at: 1m46.625s, kind: fault, vm: SQL03, what: host-power-off}
+    - {at: 1m46.625s, kind: unseen, for: 38.015s}
+    - {at: 8m7.391s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: lan-board}
+- name: a failed start on a VM of never_touch still counted as a deliberate stop
+  variant: modes
+  seed: 1798482744045581932
+  quirks: [generic-move-error, query-fails-after-move, load-of-host]
+  paced: true
+  ops:
+    - {at: 29.286s, kind: fault, vm: SQL04, instance: MSSQLSERVER, what: start-timeout, component: exit-1053, for: 2m0s}
+    - {at: 29.286s, kind: stop, vm: SQL04, instance: MSSQLSERVER}
+    - {at: 39.729s, kind: fault, vm: SQL04, what: guest-restart}
+    - {at: 1m35.658s, kind: setup, vm: SQL02, node: HV3, instance: MSSQLSERVER, for: 18m23.298s}
+    - {at: 2m6.79s, kind: fault, vm: SQL02, instance: MSSQLSERVER, what: sql-hang}
+- name: the judge expected that a stop which ended after the crash is known as an operator's
+  variant: services under other policies
+  seed: 1798482847892663822
+  quirks: [query-fails-after-move, load-of-host]
+  paced: true
+  ops:
+    - {at: 3m25.28s, kind: service, vm: SQL01, instance: SQLSERVERAGENT, what: sticks, for: 48.959s}
+    - {at: 3m52.775s, kind: stop-agent, vm: SQL01, instance: MSSQLSERVER}
+    - {at: 3m57.326s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: service-crash}
+- name: the final check missed a start and a stop, because the exit code was 0 before
+  variant: a change window
+  seed: 1798483922448184797
+  quirks: [parameters-ignored]
+  paced: true
+  ops:
+    - {at: 7.235s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: start-timeout, component: exit-0, for: 2m0s}
+    - {at: 8.235s, kind: fault, vm: SQL01, what: guest-restart}
+    - {at: 17.662s, kind: start, vm: SQL01, instance: MSSQLSERVER}
+    - {at: 20.798s, kind: stop, vm: SQL01, instance: MSSQLSERVER}
