@@ -6,12 +6,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hypervigil/hypervigil/internal/alerting/alertmanager"
+	"github.com/hypervigil/hypervigil/internal/alerting/maintenance"
 	"github.com/hypervigil/hypervigil/internal/platform/display"
-	"github.com/hypervigil/hypervigil/internal/receiver/alertmanager"
-	"github.com/hypervigil/hypervigil/internal/receiver/maintenance"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 	"github.com/hypervigil/hypervigil/rules"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hypervigil/hypervigil/internal/receiver/alertmanager"
+	"github.com/hypervigil/hypervigil/internal/alerting/alertmanager"
 )
 
 // TestFiringAlertsForThePages: the last known alerts stay while Alertmanager does not answer, and what the pages show as an incident is left out.

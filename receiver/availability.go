@@ -11,8 +11,8 @@ import (
 	"github.com/go-kit/log/level"
 
 	"github.com/hypervigil/hypervigil/internal/ledger"
-	"github.com/hypervigil/hypervigil/internal/recovery/history"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
 )
 
 const (

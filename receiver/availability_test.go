@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/hypervigil/hypervigil/internal/lab/model"
-	"github.com/hypervigil/hypervigil/internal/recovery/report"
+	"github.com/hypervigil/hypervigil/internal/reporting/report"
 )
 
 // TestAKilledReceiverKeepsTheHistory with an outage that no alert reported.

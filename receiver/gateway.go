@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hypervigil/hypervigil/internal/alerting/alertmanager"
 	"github.com/hypervigil/hypervigil/internal/config"
-	"github.com/hypervigil/hypervigil/internal/receiver/alertmanager"
-	"github.com/hypervigil/hypervigil/internal/receiver/gateway"
+	"github.com/hypervigil/hypervigil/internal/gateway"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hypervigil/hypervigil/internal/config"
+	"github.com/hypervigil/hypervigil/internal/gateway"
 	"github.com/hypervigil/hypervigil/internal/lab"
-	"github.com/hypervigil/hypervigil/internal/receiver/gateway"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 )

@@ -77,7 +77,7 @@ func serviceAlert(vm string) map[string]string {
 	}
 }
 
-// body is a notification of one alert as Alertmanager 0.31 posts it (internal/receiver/webhook/testdata).
+// body is a notification of one alert as Alertmanager 0.31 posts it (internal/alerting/webhook/testdata).
 func body(status string, at time.Time, labels map[string]string) []byte {
 	b, err := json.Marshal(map[string]any{
 		"version": "4", "groupKey": `{}:{cluster="hv-lab", vm="` + labels["vm"] + `"}`, "truncatedAlerts": 0, "status": status,

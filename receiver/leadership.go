@@ -12,10 +12,10 @@ import (
 	"github.com/go-kit/log"
 	"github.com/go-kit/log/level"
 
+	"github.com/hypervigil/hypervigil/internal/alerting/webhook"
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/ledger/etcd"
 	"github.com/hypervigil/hypervigil/internal/ledger/leader"
-	"github.com/hypervigil/hypervigil/internal/receiver/webhook"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 	"github.com/hypervigil/hypervigil/internal/ui/console"
 )

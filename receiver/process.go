@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // process is what the receiver knows about itself, apart from its decisions.

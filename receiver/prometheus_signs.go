@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hypervigil/hypervigil/internal/receiver/alertmanager"
+	"github.com/hypervigil/hypervigil/internal/alerting/alertmanager"
 )
 
 // Alertmanager repeats the Watchdog for four minutes after Prometheus has stopped, so its arrival proves nothing about Prometheus. Two signs

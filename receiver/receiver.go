@@ -3,7 +3,7 @@
 //
 // Data flows in one direction. The webhook passes a notification to the driver and answers once everything that follows from
 // it is on disk. The driver asks incident.Step what to do, writes the changes and carries out the effects through
-// internal/receiver/gateway. The console shows the driver's newest state. Only the driver gives commands to the site, and only for an
+// internal/gateway. The console shows the driver's newest state. Only the driver gives commands to the site, and only for an
 // Order effect.
 package receiver
 
@@ -21,18 +21,18 @@ import (
 	"github.com/go-kit/log/level"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hypervigil/hypervigil/internal/alerting/webhook"
 	"github.com/hypervigil/hypervigil/internal/clients"
 	"github.com/hypervigil/hypervigil/internal/config"
+	"github.com/hypervigil/hypervigil/internal/gateway"
 	"github.com/hypervigil/hypervigil/internal/ledger"
 	"github.com/hypervigil/hypervigil/internal/ledger/etcd"
 	"github.com/hypervigil/hypervigil/internal/ledger/leader"
 	"github.com/hypervigil/hypervigil/internal/platform/display"
 	"github.com/hypervigil/hypervigil/internal/platform/reload"
-	"github.com/hypervigil/hypervigil/internal/receiver/gateway"
-	"github.com/hypervigil/hypervigil/internal/receiver/webhook"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // HeaderTimeout limits how long a client of the web listener may take for its header.

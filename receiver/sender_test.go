@@ -19,12 +19,12 @@ func TestNothingElseCanSendACommand(t *testing.T) {
 	// Each name may be called in these files only. The lab has functions with the same names.
 	const conformance, ended = "internal/setup/conformance/changes.go", "internal/setup/conformance/process.go"
 	allowed := map[string][]string{
-		"StartService":     {"internal/receiver/gateway/command.go", ended},
-		"StopService":      {"internal/receiver/gateway/command.go"},
-		"TerminateProcess": {"internal/receiver/gateway/command.go", ended},
-		"ResetVM":          {"internal/receiver/gateway/command.go", conformance},
-		"InjectNMI":        {"internal/receiver/gateway/command.go"},
-		"RebootGuest":      {"internal/receiver/gateway/command.go"},
+		"StartService":     {"internal/gateway/command.go", ended},
+		"StopService":      {"internal/gateway/command.go"},
+		"TerminateProcess": {"internal/gateway/command.go", ended},
+		"ResetVM":          {"internal/gateway/command.go", conformance},
+		"InjectNMI":        {"internal/gateway/command.go"},
+		"RebootGuest":      {"internal/gateway/command.go"},
 		"Invoke":           {"internal/clients/wmi/command.go", "internal/clients/wmi/group.go", conformance},
 		"Do":               {"receiver/driver.go", "receiver/gateway.go"},
 	}

@@ -3,7 +3,7 @@ package receiver
 import (
 	"context"
 
-	"github.com/hypervigil/hypervigil/internal/receiver/alertmanager"
+	"github.com/hypervigil/hypervigil/internal/alerting/alertmanager"
 )
 
 // silences gives the console and the maintenances the silences in the Alertmanagers of the present configuration.

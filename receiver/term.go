@@ -14,12 +14,12 @@ import (
 	"github.com/go-kit/log/level"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hypervigil/hypervigil/internal/alerting/alertmanager"
+	"github.com/hypervigil/hypervigil/internal/alerting/maintenance"
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/ledger"
-	"github.com/hypervigil/hypervigil/internal/receiver/alertmanager"
-	"github.com/hypervigil/hypervigil/internal/receiver/maintenance"
-	"github.com/hypervigil/hypervigil/internal/recovery/history"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
 	"github.com/hypervigil/hypervigil/internal/setup/preflight"
 	"github.com/hypervigil/hypervigil/internal/ui/console"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/go-kit/log"
 	"github.com/go-kit/log/level"
 
+	"github.com/hypervigil/hypervigil/internal/alerting/webhook"
 	"github.com/hypervigil/hypervigil/internal/config"
-	"github.com/hypervigil/hypervigil/internal/receiver/webhook"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	client "github.com/hypervigil/hypervigil/internal/alerting/alertmanager"
 	"github.com/hypervigil/hypervigil/internal/config"
-	client "github.com/hypervigil/hypervigil/internal/receiver/alertmanager"
 	"github.com/hypervigil/hypervigil/internal/setup/generate"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )

@@ -19,7 +19,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/freeport"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/lab/stack"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // starve lets a process run only for a moment every four seconds, until end is called.

@@ -31,7 +31,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/lab/wire"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 	"github.com/hypervigil/hypervigil/internal/setup/generate"
 	"github.com/hypervigil/hypervigil/internal/standalone/alertmanager"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"

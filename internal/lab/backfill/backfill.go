@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/prometheus/tsdb"
 
 	"github.com/hypervigil/hypervigil/internal/lab/model"
-	"github.com/hypervigil/hypervigil/internal/recovery/history"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
 )
 
 // interval is the time between two samples.

@@ -17,7 +17,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/backfill"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/ledger"
-	"github.com/hypervigil/hypervigil/internal/recovery/history"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
 	"github.com/hypervigil/hypervigil/internal/ui/chart"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/hypervigil/hypervigil/internal/lab/model"
-	"github.com/hypervigil/hypervigil/internal/recovery/history"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/lab/simulate"
 	"github.com/hypervigil/hypervigil/internal/ledger"
-	"github.com/hypervigil/hypervigil/internal/recovery/history"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
 )
 
 // simulatedMonth gives a demo 30 days of history, and metrics that match it. The ledger records that they are simulated.

@@ -11,7 +11,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/ledger"
-	"github.com/hypervigil/hypervigil/internal/recovery/history"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
 	"github.com/hypervigil/hypervigil/internal/setup/drill"
 )
 

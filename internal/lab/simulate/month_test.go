@@ -9,9 +9,9 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
-	"github.com/hypervigil/hypervigil/internal/recovery/history"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
-	"github.com/hypervigil/hypervigil/internal/recovery/report"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
+	"github.com/hypervigil/hypervigil/internal/reporting/report"
 )
 
 // oneReading is how late the receiver can see a change: the interval of its readings, and the time-out of one that gets no answer.

@@ -6,7 +6,7 @@
 //	report.Write(os.Stdout)
 //
 // Real: incident.Step, the guards, the remedies' plans, and the ledger's keys and records. Simulated: the cluster, its guests and
-// SQL Servers (internal/lab/model), the readings of internal/receiver/gateway (the package gateway), Prometheus and
+// SQL Servers (internal/lab/model), the readings of internal/gateway (the package gateway), Prometheus and
 // Alertmanager (alerts.go), and everything that goes wrong (apply.go): faults, lost answers, failed readings, people, and crashes
 // of the receiver at chosen steps. A schedule is data (Schedule). One that fails is reduced to the events that are necessary to
 // fail.

@@ -1,7 +1,7 @@
 // Package guard holds the safety checks between a decision and a command. Each guard is a pure function of an Input and says
 // pass, hold, refuse or propose, with a reason and a hint for the operator. A guard that cannot read its input never passes.
 //
-// G1 to G4 are part of the webhook (internal/receiver/webhook), G24 to G27 of the state machine (internal/recovery/incident and
+// G1 to G4 are part of the webhook (internal/alerting/webhook), G24 to G27 of the state machine (internal/recovery/incident and
 // internal/ledger). docs/reference/safety-checks.md describes them all.
 package guard
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // TestNothingIsGreenWithoutProof: no alert arrives in any of these cases, because the exporter is frozen, Prometheus or Alertmanager is

@@ -19,7 +19,7 @@ import (
 )
 
 // A maintenance is planned work on a cluster, a node or some VMs. While it runs, no action starts there (G21), and the receiver mutes the
-// pages about it (internal/receiver/maintenance). At its end the VMs are read again and compared (maintenance_compare.go).
+// pages about it (internal/alerting/maintenance). At its end the VMs are read again and compared (maintenance_compare.go).
 
 // The limits of a maintenance.
 const (

@@ -23,7 +23,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients"
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/config"
-	"github.com/hypervigil/hypervigil/internal/receiver/gateway"
+	"github.com/hypervigil/hypervigil/internal/gateway"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 	"github.com/hypervigil/hypervigil/internal/setup/finding"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
-	"github.com/hypervigil/hypervigil/internal/receiver/gateway"
+	"github.com/hypervigil/hypervigil/internal/gateway"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"

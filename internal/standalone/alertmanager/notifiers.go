@@ -22,7 +22,7 @@ import (
 	promconfig "github.com/prometheus/common/config"
 	"github.com/prometheus/common/model"
 
-	client "github.com/hypervigil/hypervigil/internal/receiver/alertmanager"
+	client "github.com/hypervigil/hypervigil/internal/alerting/alertmanager"
 )
 
 // notifiers makes those of a receiver. Alertmanager's own function for this would link all 18 kinds, with the client of Amazon SNS.

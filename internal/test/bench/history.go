@@ -17,9 +17,9 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/ledger"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
-	availability "github.com/hypervigil/hypervigil/internal/recovery/history"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
-	monthly "github.com/hypervigil/hypervigil/internal/recovery/report"
+	availability "github.com/hypervigil/hypervigil/internal/reporting/history"
+	monthly "github.com/hypervigil/hypervigil/internal/reporting/report"
 	"github.com/hypervigil/hypervigil/receiver"
 )
 

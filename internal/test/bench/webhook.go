@@ -18,10 +18,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	bolt "go.etcd.io/bbolt"
 
+	"github.com/hypervigil/hypervigil/internal/alerting/webhook"
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/freeport"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
-	"github.com/hypervigil/hypervigil/internal/receiver/webhook"
 	"github.com/hypervigil/hypervigil/internal/setup/drill"
 	"github.com/hypervigil/hypervigil/receiver"
 )

@@ -15,9 +15,9 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/ledger"
-	"github.com/hypervigil/hypervigil/internal/recovery/history"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
 )
 
 // added lists what each schema added to the stored incidents: values, and the members of their commands and attempts. An earlier release

@@ -8,8 +8,9 @@ import (
 // layers lists the folders from the ground up. Code may import its own folder and those before it. Tests may import everything.
 var layers = []string{
 	"docs", "internal/platform", "internal/config", "rules", "dashboards",
-	"internal/clients", "exporter", "internal/ledger", "internal/recovery",
-	"internal/receiver", "internal/setup", "internal/ui", "receiver", "internal/standalone", "internal/lab", "cmd", "internal/test", "internal/tools",
+	"internal/clients", "exporter", "internal/ledger", "internal/recovery", "internal/reporting",
+	"internal/alerting", "internal/gateway", "internal/setup", "internal/ui", "receiver", "internal/standalone",
+	"internal/lab", "cmd", "internal/test", "internal/tools",
 }
 
 // importers names who else may import a folder or a library, besides tests.
@@ -19,20 +20,30 @@ var importers = map[string][]string{
 	"github.com/microsoft/go-mssqldb":           {"internal/clients/sqlserver"},
 	"internal/standalone":                       {"cmd/hypervigil"},
 	"go.etcd.io/bbolt":                          {"internal/ledger"},
-	"github.com/prometheus/alertmanager/api/v2": {"internal/receiver/alertmanager", "internal/standalone/alertmanager"},
+	"github.com/prometheus/alertmanager/api/v2": {"internal/alerting/alertmanager", "internal/standalone/alertmanager"},
 }
 
-// dataOnly are the packages outside of internal/recovery whose types and pure functions it may use.
+// pureLayers compute from what they are given.
+var pureLayers = []string{"internal/recovery", "internal/reporting"}
+
+// dataOnly are the other packages whose types and pure functions they may use.
 var dataOnly = []string{
 	"internal/platform/display", "internal/platform/stall", "internal/config", "rules", "internal/clients/dial", "internal/clients/wmi",
 	"internal/ledger", "internal/ledger/audit",
 }
 
-// impure is what internal/recovery must not import.
+// impure is what they must not import.
 var impure = []string{"os", "io", "net", "syscall", "context", "sync", "math/rand", "crypto/rand", "log", "runtime", "database/sql", "github.com/go-kit/log"}
 
 func layerOf(pkg string) int {
 	return slices.IndexFunc(layers, func(l string) bool { return below(pkg, l) })
+}
+
+func isPure(pkg string) bool {
+	if ours := layerOf(pkg) >= 0; ours {
+		return below(pkg, pureLayers...) || slices.Contains(dataOnly, pkg)
+	}
+	return !below(pkg, impure...)
 }
 
 func TestImportsRunOneWay(t *testing.T) {
@@ -47,7 +58,7 @@ func TestImportsRunOneWay(t *testing.T) {
 			continue
 		case what > by:
 			t.Errorf("%s imports %s, which is above it", i.file, i.what)
-		case below(i.by, "internal/recovery") && (below(i.what, impure...) || what >= 0 && what < by && !slices.Contains(dataOnly, i.what)):
+		case below(i.by, pureLayers...) && !isPure(i.what):
 			t.Errorf("%s imports %s, but decisions are pure", i.file, i.what)
 		}
 		for dir, allowed := range importers {

@@ -155,7 +155,8 @@ func TestAFaultClassIsDescribedInItsFile(t *testing.T) {
 		if err != nil || d.IsDir() || !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
 			return err
 		}
-		if !below(strings.TrimPrefix(filepath.ToSlash(file), root+"/internal/"), "recovery", "receiver", "setup/preflight", "ui/console") {
+		inInternal := strings.TrimPrefix(filepath.ToSlash(file), root+"/internal/")
+		if !below(inInternal, "recovery", "reporting", "alerting", "gateway", "setup/preflight", "ui/console") {
 			return nil
 		}
 		if slices.ContainsFunc(really, func(pattern string) bool {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/platform/display"
-	"github.com/hypervigil/hypervigil/internal/recovery/history"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
 )
 
 // look is how a strip shows a day. Each has a shape of its own, besides its colour.

@@ -17,9 +17,9 @@ import (
 	"github.com/go-kit/log"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hypervigil/hypervigil/internal/alerting/alertmanager"
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/ledger"
-	"github.com/hypervigil/hypervigil/internal/receiver/alertmanager"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 	"github.com/hypervigil/hypervigil/internal/setup/preflight"
 	"github.com/hypervigil/hypervigil/internal/test/support/accesstest"

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/platform/display"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // maxAlike is how many alerts of one name a page lists.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // TestPagesShowTheFiringAlerts, each with its runbook: the first page has all, the page of a VM its own. The API has the same.

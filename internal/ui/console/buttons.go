@@ -8,8 +8,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // button is a link, or a form without fields. What hints and alerts offer as a command of ours, the pages offer as a button.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 func TestTheFirstPageShowsAvailabilityGroups(t *testing.T) {

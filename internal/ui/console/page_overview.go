@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // What the first page shows at once. It must stay small with thousands of VMs and incidents.

@@ -3,7 +3,7 @@ package console
 import (
 	"testing"
 
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // TestStorageHasTheMarkOfItsWorstVolume, like the cluster below it.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
-	"github.com/hypervigil/hypervigil/internal/recovery/history"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
-	"github.com/hypervigil/hypervigil/internal/recovery/report"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/report"
 	"github.com/hypervigil/hypervigil/internal/ui/chart"
 )
 

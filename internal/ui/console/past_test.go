@@ -13,9 +13,9 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/ledger"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
-	"github.com/hypervigil/hypervigil/internal/recovery/history"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
 )
 
 func (b *browser) history(context.Context, time.Time, time.Time) (*history.Book, error) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // vmReadiness is the readiness of one VM.

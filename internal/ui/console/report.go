@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/platform/display"
-	"github.com/hypervigil/hypervigil/internal/recovery/history"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
-	"github.com/hypervigil/hypervigil/internal/recovery/report"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/report"
 	"github.com/hypervigil/hypervigil/internal/ui/chart"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/platform/display"
-	"github.com/hypervigil/hypervigil/internal/recovery/report"
+	"github.com/hypervigil/hypervigil/internal/reporting/report"
 )
 
 // reportTables are the tables of a report. The first row has the names of the columns.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/platform/display"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // addRetry lets an approver ask for one try with a rejected password, after a repair of its account.

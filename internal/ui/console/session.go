@@ -10,7 +10,7 @@ import (
 
 	"github.com/go-kit/log/level"
 
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // A session lasts for one shift, and ends earlier if nobody uses it. It is lost when the receiver restarts.

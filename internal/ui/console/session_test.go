@@ -17,10 +17,10 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/ledger"
-	"github.com/hypervigil/hypervigil/internal/recovery/history"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 	"github.com/hypervigil/hypervigil/internal/ui/console"
 )
 

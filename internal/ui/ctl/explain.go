@@ -14,7 +14,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 	receiver "github.com/hypervigil/hypervigil/internal/recovery/incident"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // explain writes about a VM, given as CLUSTER/VM or by a name that is unique, or else about a node, a cluster or an incident.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/platform/display"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // explainNode writes about a node, given as NODE or CLUSTER/NODE, or about a whole cluster. found is false if none has the name.

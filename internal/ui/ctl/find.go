@@ -11,7 +11,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/platform/display"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // named reports whether a VM has this name, given as VM or CLUSTER/VM. Windows does not distinguish case in names, and neither do we.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/hypervigil/hypervigil/internal/platform/display"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // pluginStatus is the exit status of a Nagios plugin ("Monitoring Plugins Development Guidelines"). As an error, it says that the plugin's

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 

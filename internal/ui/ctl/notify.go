@@ -10,8 +10,8 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/go-kit/log"
 
+	"github.com/hypervigil/hypervigil/internal/alerting/alertmanager"
 	"github.com/hypervigil/hypervigil/internal/config"
-	"github.com/hypervigil/hypervigil/internal/receiver/alertmanager"
 )
 
 // Delivery is the result of a test message to one channel, such as "notify.people.email_configs[0]".

@@ -11,7 +11,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/platform/display"
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 	receiver "github.com/hypervigil/hypervigil/internal/recovery/incident"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // writeReadiness says whether Hypervigil could recover a VM now. open are its open incidents, all also the closed ones. A pause may

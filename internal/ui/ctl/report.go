@@ -16,7 +16,7 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 
-	"github.com/hypervigil/hypervigil/internal/recovery/report"
+	"github.com/hypervigil/hypervigil/internal/reporting/report"
 )
 
 // addReport adds "report".

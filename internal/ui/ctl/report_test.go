@@ -20,9 +20,9 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/ledger"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
-	"github.com/hypervigil/hypervigil/internal/recovery/history"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
-	"github.com/hypervigil/hypervigil/internal/recovery/report"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
+	"github.com/hypervigil/hypervigil/internal/reporting/report"
 	"github.com/hypervigil/hypervigil/internal/ui/console"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )

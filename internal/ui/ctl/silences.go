@@ -10,8 +10,8 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 
+	"github.com/hypervigil/hypervigil/internal/alerting/alertmanager"
 	"github.com/hypervigil/hypervigil/internal/platform/display"
-	"github.com/hypervigil/hypervigil/internal/receiver/alertmanager"
 	"github.com/hypervigil/hypervigil/rules"
 )
 

@@ -4,7 +4,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // The colours, as control sequences. Text always says the same as its colour.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/platform/display"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 const (

@@ -13,11 +13,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/hypervigil/hypervigil/internal/alerting/alertmanager"
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/lab/simulate/gateway"
-	"github.com/hypervigil/hypervigil/internal/receiver/alertmanager"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 )
 

@@ -1,5 +1,5 @@
 // Package gateway answers the receiver's queries from a simulated cluster, and carries out its commands there. It does what
-// internal/receiver/gateway does with real servers. The random simulation and the tests of internal/recovery/incident share it.
+// internal/gateway does with real servers. The random simulation and the tests of internal/recovery/incident share it.
 //
 //	w := gateway.New(m, cfg)
 //	snapshot := w.Read(query, m.Now())
@@ -37,7 +37,7 @@ type Fake struct {
 
 	outages    []outage                    // a few, which are asked for in every reading
 	swapped    map[string]string           // by VM: the VM that its addresses lead to, during Swap
-	owners     map[string]string           // by the newest sample, as in internal/receiver/gateway
+	owners     map[string]string           // by the newest sample, as in internal/gateway
 	identified map[string]bool             // nodes that have identified themselves since the receiver's start
 	databases  map[string]string           // shared by all instances; read-only
 	streams    map[streamID]stream         // of diagnostics, by VM and instance, since the receiver's start

@@ -10,7 +10,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 )
 
-// The event logs of a guest can be slow. As in internal/receiver/gateway, a search then goes on in the background, and a snapshot gets the
+// The event logs of a guest can be slow. As in internal/gateway, a search then goes on in the background, and a snapshot gets the
 // last answer since the service changed its state, or evidence.StillReading.
 
 // SlowLog is the outage in which the searches of a guest's event logs take long. SlowDownLogs starts it.

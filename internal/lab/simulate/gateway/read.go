@@ -86,7 +86,7 @@ func (w *Fake) queriesOf(nodes []string) []string {
 	return nodes
 }
 
-// Read returns the readings that internal/receiver/gateway would make at a given time.
+// Read returns the readings that internal/gateway would make at a given time.
 func (w *Fake) Read(a evidence.Query, at time.Time) evidence.Snapshot {
 	r := evidence.Snapshot{Started: at, Finished: w.Model.Now()}
 	vm := w.Config.Cluster(a.VM.Cluster).VirtualMachine(a.VM.Name)

@@ -19,7 +19,7 @@ type SlowRead struct {
 	Done func(evidence.Snapshot)
 }
 
-// ReadSlowly makes a reading as internal/receiver/gateway does, with all turns of a final check. A slow answer is late: it shows the state from
+// ReadSlowly makes a reading as internal/gateway does, with all turns of a final check. A slow answer is late: it shows the state from
 // the beginning of its query.
 func (w *Fake) ReadSlowly(a SlowRead) {
 	w.part(a, a.Query, func(r evidence.Snapshot) { w.again(a, &r, 1) })

@@ -19,8 +19,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/ledger"
 	"github.com/hypervigil/hypervigil/internal/ledger/etcd"
 	"github.com/hypervigil/hypervigil/internal/ledger/leader"
-	"github.com/hypervigil/hypervigil/internal/recovery/history"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
 	"github.com/hypervigil/hypervigil/internal/test/support/etcdtest"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl/ledgermove"
 )

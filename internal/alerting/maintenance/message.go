@@ -4,8 +4,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hypervigil/hypervigil/internal/alerting/alertmanager"
 	"github.com/hypervigil/hypervigil/internal/platform/display"
-	"github.com/hypervigil/hypervigil/internal/receiver/alertmanager"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 )
 

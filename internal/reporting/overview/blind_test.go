@@ -8,7 +8,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // TestNobodyWaitsForAnAlertThatCannotCome: as soon as such a SQL Server is not healthy any more, an operator acts next.

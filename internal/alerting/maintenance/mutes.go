@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hypervigil/hypervigil/internal/receiver/alertmanager"
+	"github.com/hypervigil/hypervigil/internal/alerting/alertmanager"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"

@@ -5,8 +5,8 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // TestWhatElseNeedsYou while Hypervigil recovers the SQL Server of a VM.

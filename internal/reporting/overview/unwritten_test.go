@@ -7,7 +7,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
-	"github.com/hypervigil/hypervigil/internal/recovery/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // TestTheLedgerCannotBeWritten: nothing is decided, so nothing is healthy, being recovered or without need of an operator.

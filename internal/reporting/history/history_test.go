@@ -10,8 +10,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/ledger"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
-	"github.com/hypervigil/hypervigil/internal/recovery/history"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
 )
 
 var sql01 = history.Subject{Cluster: "hv", VM: "SQL01", Name: "MSSQLSERVER"}

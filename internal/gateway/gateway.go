@@ -21,13 +21,13 @@ import (
 
 	"github.com/go-kit/log"
 
+	"github.com/hypervigil/hypervigil/internal/alerting/alertmanager"
 	"github.com/hypervigil/hypervigil/internal/clients"
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/clients/sqlserver"
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/clients/wsman"
 	"github.com/hypervigil/hypervigil/internal/config"
-	"github.com/hypervigil/hypervigil/internal/receiver/alertmanager"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 )
 
@@ -113,7 +113,7 @@ func (s *Gateway) StaleNames() []string { return s.clients.StaleNames() }
 // New makes the clients; it connects to nothing.
 func New(o Options) (*Gateway, error) {
 	if o.Config == nil || o.Logger == nil {
-		return nil, errors.New("site: Config and Logger are needed")
+		return nil, errors.New("gateway: Config and Logger are needed")
 	}
 	if o.Clients == nil {
 		o.Clients = clients.NewSparing(o.Config, o.Logger)
