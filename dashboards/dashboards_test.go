@@ -54,15 +54,15 @@ func load(t *testing.T) []loaded {
 // queries lists the PromQL of a dashboard by the place where it stands, with the legend where there is one.
 type query struct{ where, expr, legend string }
 
-func (d loaded) queries() []query {
+func (l loaded) queries() []query {
 	var all []query
-	for _, p := range d.Panels {
+	for _, p := range l.Panels {
 		for _, q := range p.Targets {
-			all = append(all, query{d.file + ", panel " + p.Title, q.Expr, q.Legend})
+			all = append(all, query{l.file + ", panel " + p.Title, q.Expr, q.Legend})
 		}
 	}
-	for _, a := range d.Annotations.List {
-		all = append(all, query{d.file + ", annotation " + a.Name, a.Expr, ""})
+	for _, a := range l.Annotations.List {
+		all = append(all, query{l.file + ", annotation " + a.Name, a.Expr, ""})
 	}
 	return all
 }

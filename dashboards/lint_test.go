@@ -91,9 +91,9 @@ func TestTheLinterSeesWhatIsWrong(t *testing.T) {
 	}
 }
 
-func templatedSource(d loaded, say func(string, ...any)) {
+func templatedSource(l loaded, say func(string, ...any)) {
 	found := 0
-	for _, v := range d.Templating.List {
+	for _, v := range l.Templating.List {
 		if v.Type != "datasource" {
 			continue
 		}
@@ -109,8 +109,8 @@ func templatedSource(d loaded, say func(string, ...any)) {
 
 var question = regexp.MustCompile(`^label_values\((.+), [a-z_]+\)$`)
 
-func templatedLabels(d loaded, say func(string, ...any)) {
-	for _, v := range d.Templating.List {
+func templatedLabels(l loaded, say func(string, ...any)) {
+	for _, v := range l.Templating.List {
 		if v.Type != "query" {
 			continue
 		}
@@ -123,23 +123,23 @@ func templatedLabels(d loaded, say func(string, ...any)) {
 	}
 }
 
-func reloadedVariables(d loaded, say func(string, ...any)) {
+func reloadedVariables(l loaded, say func(string, ...any)) {
 	const onTimeRangeChange = 2
-	for _, v := range d.Templating.List {
+	for _, v := range l.Templating.List {
 		if v.Type == "query" && v.Refresh != onTimeRangeChange {
 			say("variable %s is not asked again when the time changes", v.Name)
 		}
 	}
 }
 
-func uneditable(d loaded, say func(string, ...any)) {
-	if d.Editable {
+func uneditable(l loaded, say func(string, ...any)) {
+	if l.Editable {
 		say("it can be edited, and the next import would undo that")
 	}
 }
 
-func panelSource(d loaded, say func(string, ...any)) {
-	for _, p := range d.drawn() {
+func panelSource(l loaded, say func(string, ...any)) {
+	for _, p := range l.drawn() {
 		sources := []Source{}
 		if p.Source != nil {
 			sources = append(sources, *p.Source)
@@ -153,8 +153,8 @@ func panelSource(d loaded, say func(string, ...any)) {
 	}
 }
 
-func titled(d loaded, say func(string, ...any)) {
-	for _, p := range d.drawn() {
+func titled(l loaded, say func(string, ...any)) {
+	for _, p := range l.drawn() {
 		if p.Title == "" || p.Description == "" {
 			say("panel %d %q lacks title or description", p.ID, p.Title)
 		}
@@ -164,8 +164,8 @@ func titled(d loaded, say func(string, ...any)) {
 // units are those of Grafana's that we use (packages/grafana-data/src/valueFormats/categories.ts).
 var units = []string{"none", "percentunit", "bytes", "Bps", "s", "dateTimeFromNow", "ops", "reqps", "cpm", "pps"}
 
-func panelUnits(d loaded, say func(string, ...any)) {
-	for _, p := range d.drawn() {
+func panelUnits(l loaded, say func(string, ...any)) {
+	for _, p := range l.drawn() {
 		given := []string{p.FieldConfig.Defaults.Unit}
 		for _, o := range p.FieldConfig.Overrides {
 			for _, property := range o.Properties {
@@ -182,16 +182,16 @@ func panelUnits(d loaded, say func(string, ...any)) {
 	}
 }
 
-func targeted(d loaded, say func(string, ...any)) {
-	for _, p := range d.drawn() {
+func targeted(l loaded, say func(string, ...any)) {
+	for _, p := range l.drawn() {
 		if len(p.Targets) == 0 {
 			say("panel %s asks for nothing", p.Title)
 		}
 	}
 }
 
-func parses(d loaded, say func(string, ...any)) {
-	for _, q := range d.queries() {
+func parses(l loaded, say func(string, ...any)) {
+	for _, q := range l.queries() {
 		if _, err := parse(q.expr); err != nil {
 			say("%s: %v", q.where, err)
 		}
@@ -199,8 +199,8 @@ func parses(d loaded, say func(string, ...any)) {
 }
 
 // rateIntervals: the windows of rate and irate are Grafana's, which fits them to the scrapes; others may be the range's.
-func rateIntervals(d loaded, say func(string, ...any)) {
-	walk(d, func(q query, node parser.Node, above []parser.Node) {
+func rateIntervals(l loaded, say func(string, ...any)) {
+	walk(l, func(q query, node parser.Node, above []parser.Node) {
 		m, ok := node.(*parser.MatrixSelector)
 		if !ok || m.Range == rateInterval || len(above) == 0 {
 			return
@@ -213,8 +213,8 @@ func rateIntervals(d loaded, say func(string, ...any)) {
 
 // counters: a counter has to be inside of rate, irate or increase, because its value alone means nothing. The exception is a counter that
 // is added to its own increase, for series that have just begun (rose).
-func counters(d loaded, say func(string, ...any)) {
-	walk(d, func(q query, node parser.Node, above []parser.Node) {
+func counters(l loaded, say func(string, ...any)) {
+	walk(l, func(q query, node parser.Node, above []parser.Node) {
 		v, ok := node.(*parser.VectorSelector)
 		if !ok || !strings.HasSuffix(v.Name, "_total") {
 			return
@@ -231,8 +231,8 @@ func counters(d loaded, say func(string, ...any)) {
 	})
 }
 
-func histograms(d loaded, say func(string, ...any)) {
-	walk(d, func(q query, node parser.Node, above []parser.Node) {
+func histograms(l loaded, say func(string, ...any)) {
+	walk(l, func(q query, node parser.Node, above []parser.Node) {
 		v, ok := node.(*parser.VectorSelector)
 		if !ok || !strings.HasSuffix(v.Name, "_bucket") {
 			return
@@ -248,8 +248,8 @@ func histograms(d loaded, say func(string, ...any)) {
 
 // clusterMatched: whatever knows its cluster is asked for the chosen one. What is joined by on () needs no matcher of
 // its own.
-func clusterMatched(d loaded, say func(string, ...any)) {
-	for _, q := range d.queries() {
+func clusterMatched(l loaded, say func(string, ...any)) {
+	for _, q := range l.queries() {
 		expr, err := parse(q.expr)
 		if err != nil {
 			continue // another rule's
@@ -273,8 +273,8 @@ func clusterMatched(d loaded, say func(string, ...any)) {
 }
 
 // drawn are the panels without the headings.
-func (d loaded) drawn() []Panel {
-	return slices.DeleteFunc(slices.Clone(d.Panels), func(p Panel) bool { return p.Type == "row" })
+func (l loaded) drawn() []Panel {
+	return slices.DeleteFunc(slices.Clone(l.Panels), func(p Panel) bool { return p.Type == "row" })
 }
 
 // rateInterval is what stands for $__rate_interval while an expression is read; no window of ours is as long.
@@ -286,8 +286,8 @@ func parse(expr string) (parser.Expr, error) {
 	return parser.NewParser(parser.Options{}).ParseExpr(fill.Replace(expr))
 }
 
-func walk(d loaded, visit func(q query, node parser.Node, above []parser.Node)) {
-	for _, q := range d.queries() {
+func walk(l loaded, visit func(q query, node parser.Node, above []parser.Node)) {
+	for _, q := range l.queries() {
 		expr, err := parse(q.expr)
 		if err != nil {
 			continue // target-promql-rule says it

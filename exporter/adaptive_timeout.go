@@ -24,43 +24,43 @@ const timeoutFactor = 3
 const slowOffset = time.Second
 
 // timeout returns the timeout of the next probe.
-func (p *adaptiveTimeout) timeout(m *config.Module) time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return min(max(timeoutFactor*p.needed[m.Name], m.Timeout), m.MaxTimeout())
+func (a *adaptiveTimeout) timeout(m *config.Module) time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return min(max(timeoutFactor*a.needed[m.Name], m.Timeout), m.MaxTimeout())
 }
 
 // note learns from a probe. It follows a slower target at once, and a faster one in some probes.
 //
 // A machine that accepts the connection and answers too late gets all the time in the next probe, because it may have become slow with a
 // fault. A login gets that only until SQL Server has answered once: if its logins suddenly take seconds, that is the fault.
-func (p *adaptiveTimeout) note(m *config.Module, outcomes []outcome) {
+func (a *adaptiveTimeout) note(m *config.Module, outcomes []outcome) {
 	if m.MaxTimeout() == m.Timeout {
 		return
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	var needed time.Duration
 	for i := range outcomes {
 		switch o := &outcomes[i]; {
 		case o.result.Err == nil:
-			needed, p.answered = max(needed, o.duration-o.result.Waited, 1), true
-		case probe.Late(o.reason) && (m.Name != "mssql_availability" || !p.answered):
+			needed, a.answered = max(needed, o.duration-o.result.Waited, 1), true
+		case probe.Late(o.reason) && (m.Name != "mssql_availability" || !a.answered):
 			needed = max(needed, m.MaxTimeout())
 		}
 	}
 	if needed == 0 {
 		return
 	}
-	if p.needed == nil {
-		p.needed = map[string]time.Duration{}
+	if a.needed == nil {
+		a.needed = map[string]time.Duration{}
 	}
-	p.needed[m.Name] = max(needed, (min(p.needed[m.Name], m.MaxTimeout())+needed)/2)
+	a.needed[m.Name] = max(needed, (min(a.needed[m.Name], m.MaxTimeout())+needed)/2)
 }
 
 // inherit takes over what was learnt with an earlier configuration.
-func (p *adaptiveTimeout) inherit(before *adaptiveTimeout) {
+func (a *adaptiveTimeout) inherit(before *adaptiveTimeout) {
 	before.mu.Lock()
 	defer before.mu.Unlock()
-	p.needed, p.answered = maps.Clone(before.needed), before.answered
+	a.needed, a.answered = maps.Clone(before.needed), before.answered
 }

@@ -39,9 +39,9 @@ func (d *debugLog) String() string {
 
 // writeDebug writes the page for ?debug=true: result of each collector, log, metrics and configuration. The configuration only refers to
 // secrets, and logs contain none.
-func (e *Exporter) writeDebug(w http.ResponseWriter, f *probeRun, outcomes []outcome, answered families) {
+func (e *Exporter) writeDebug(w http.ResponseWriter, p *probeRun, outcomes []outcome, answered families) {
 	var out bytes.Buffer
-	fmt.Fprintf(&out, "# probe of %s with module %s, timeout %s\n\n# result\n", f.target.name, f.module.Name, f.deadline.Sub(f.start))
+	fmt.Fprintf(&out, "# probe of %s with module %s, timeout %s\n\n# result\n", p.target.name, p.module.Name, p.deadline.Sub(p.start))
 	for _, o := range outcomes {
 		took := o.duration.Round(time.Microsecond)
 		if o.result.Err == nil {
@@ -50,7 +50,7 @@ func (e *Exporter) writeDebug(w http.ResponseWriter, f *probeRun, outcomes []out
 		}
 		fmt.Fprintf(&out, "%s: %s, %s: %s\n", o.name, o.reason, took, o.reason.Describe())
 	}
-	fmt.Fprintf(&out, "\n# log\n%s\n# metrics\n", f.log.String())
+	fmt.Fprintf(&out, "\n# log\n%s\n# metrics\n", p.log.String())
 	if err := answered.write(&out, expfmt.NewFormat(expfmt.TypeTextPlain)); err != nil {
 		fmt.Fprintf(&out, "# metrics incomplete: %v\n", err)
 	}
@@ -58,7 +58,7 @@ func (e *Exporter) writeDebug(w http.ResponseWriter, f *probeRun, outcomes []out
 	for _, part := range []struct {
 		name  string
 		value any
-	}{{"module", f.module}, {"target", f.target.entry}} {
+	}{{"module", p.module}, {"target", p.target.entry}} {
 		text, err := yaml.Marshal(map[string]any{part.name: part.value})
 		if err != nil {
 			fmt.Fprintf(&out, "# %s: %v\n", part.name, err)

@@ -63,7 +63,7 @@ func TestEveryModuleByKerberos(t *testing.T) {
 }
 
 // everyModule expects every built-in module to succeed.
-func (s *fixture) everyModule(t *testing.T) {
+func (f *fixture) everyModule(t *testing.T) {
 	t.Helper()
 	for name, m := range config.DefaultModules() {
 		target, ok := labTargets[m.Prober]
@@ -71,7 +71,7 @@ func (s *fixture) everyModule(t *testing.T) {
 			t.Errorf("there is no target for the module %s", name)
 			continue
 		}
-		all, _ := s.scrape(t, name, target, 60)
+		all, _ := f.scrape(t, name, target, 60)
 		if got := all["probe_success"]; len(got) != 1 || !strings.HasSuffix(got[0], " 1") {
 			t.Errorf("%s: probe_success = %q, failed: %q", name, got, present(all, "probe_failure_reason"))
 		}

@@ -109,25 +109,25 @@ func (p *peer) Availability(ctx context.Context) sqlserver.Availability {
 	return sqlserver.Availability{Up: true, Durations: map[dial.Phase]time.Duration{dial.PhaseTCP: time.Millisecond}, StartTime: time.Unix(1_700_000_000, 0)}
 }
 
-func (w *fakeTargets) open(c *config.Config, _ log.Logger) (*sources, error) {
-	w.opened.Add(1)
+func (f *fakeTargets) open(c *config.Config, _ log.Logger) (*sources, error) {
+	f.opened.Add(1)
 	s := &sources{
 		hosts: map[[2]string]host{}, guests: map[[2]string]guest.Source{}, instances: map[[3]string]mssql.Source{},
 		reach: func(context.Context, string) (time.Duration, error) { return time.Millisecond, nil },
-		close: func() error { w.closed.Add(1); return nil },
-		stale: func() []string { return make([]string, w.stale.Load()) }, machines: map[string]*probe.Machines{}, stopped: newStopped(),
+		close: func() error { f.closed.Add(1); return nil },
+		stale: func() []string { return make([]string, f.stale.Load()) }, machines: map[string]*probe.Machines{}, stopped: newStopped(),
 	}
 	for _, cl := range c.Clusters {
 		s.machines[cl.Name] = &probe.Machines{}
 		for _, n := range cl.Nodes {
-			s.hosts[[2]string{cl.Name, n.Name}] = &peer{targets: w, name: n.Name}
+			s.hosts[[2]string{cl.Name, n.Name}] = &peer{targets: f, name: n.Name}
 		}
 		for _, vm := range cl.VirtualMachines {
 			if vm.Guest.Address != "" {
-				s.guests[[2]string{cl.Name, vm.Name}] = &peer{targets: w, name: vm.Name}
+				s.guests[[2]string{cl.Name, vm.Name}] = &peer{targets: f, name: vm.Name}
 			}
 			for _, i := range vm.SQLServers {
-				s.instances[[3]string{cl.Name, vm.Name, i.Instance}] = &peer{targets: w, name: vm.Name}
+				s.instances[[3]string{cl.Name, vm.Name, i.Instance}] = &peer{targets: f, name: vm.Name}
 			}
 		}
 	}
@@ -157,13 +157,13 @@ clusters:
 const secret = "hunter2-Passw0rd"
 
 // start creates an exporter with the test configuration and returns the path of the file for reloads.
-func start(t *testing.T, w *fakeTargets) (*Exporter, string) {
+func start(t *testing.T, f *fakeTargets) (*Exporter, string) {
 	t.Helper()
 	dir := t.TempDir()
 	password, file := filepath.Join(dir, "password"), filepath.Join(dir, "hypervigil.yml")
 	write(t, password, secret)
 	write(t, file, fmt.Sprintf(inventory, password))
-	e, err := New(Options{ConfigFile: file, Logger: log.NewNopLogger(), Registry: prometheus.NewPedanticRegistry(), open: w.open})
+	e, err := New(Options{ConfigFile: file, Logger: log.NewNopLogger(), Registry: prometheus.NewPedanticRegistry(), open: f.open})
 	if err != nil {
 		t.Fatal(err)
 	}

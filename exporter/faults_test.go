@@ -326,14 +326,14 @@ func labOf(t *testing.T, of setting) *fixture {
 func unhurriedly(look) float64 { return unhurriedScrape }
 
 // lookAll scrapes all targets in parallel.
-func (s *fixture) lookAll(t *testing.T, list []look, timeout func(look) float64) map[look]answered {
+func (f *fixture) lookAll(t *testing.T, list []look, timeout func(look) float64) map[look]answered {
 	t.Helper()
 	var mu sync.Mutex
 	out := map[look]answered{}
 	var wg sync.WaitGroup
 	for _, l := range list {
 		wg.Go(func() {
-			all, _ := s.scrape(t, l.module, l.target, timeout(l))
+			all, _ := f.scrape(t, l.module, l.target, timeout(l))
 			mu.Lock()
 			defer mu.Unlock()
 			out[l] = digest(l, all)

@@ -55,11 +55,11 @@ func TestTheAdministratorsConnectionOfTheLab(t *testing.T) {
 }
 
 // administrator occupies the dedicated administrator connection of an instance with another client.
-func (s *fixture) administrator(t *testing.T, instance string) *sql.DB {
+func (f *fixture) administrator(t *testing.T, instance string) *sql.DB {
 	t.Helper()
 	vm, _, _ := strings.Cut(instance, "/")
-	u := url.URL{Scheme: "sqlserver", Host: s.lab.Address(instance + lab.Dedicated), User: url.UserPassword("hv-admin", s.accounts()["hv-admin"]), RawQuery: url.Values{
-		"encrypt": {"strict"}, "certificate": {s.lab.CAFile()}, "hostNameInCertificate": {vm}, "dial timeout": {"20"},
+	u := url.URL{Scheme: "sqlserver", Host: f.lab.Address(instance + lab.Dedicated), User: url.UserPassword("hv-admin", f.accounts()["hv-admin"]), RawQuery: url.Values{
+		"encrypt": {"strict"}, "certificate": {f.lab.CAFile()}, "hostNameInCertificate": {vm}, "dial timeout": {"20"},
 	}.Encode()}
 	db, err := sql.Open("sqlserver", u.String())
 	if err != nil {
@@ -81,11 +81,11 @@ func (s *fixture) administrator(t *testing.T, instance string) *sql.DB {
 }
 
 // await scrapes until a series is there.
-func (s *fixture) await(t *testing.T, module, target, want string) {
+func (f *fixture) await(t *testing.T, module, target, want string) {
 	t.Helper()
 	name, rest, _ := strings.Cut(want, "{} ")
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); {
-		all, _ := s.scrape(t, module, target, 30)
+		all, _ := f.scrape(t, module, target, 30)
 		if lines := all[name]; len(lines) == 1 && strings.HasSuffix(lines[0], "} "+rest) {
 			return
 		}

@@ -87,8 +87,8 @@ func serve(t *testing.T, p model.Profile, o lab.ConfigOptions) *fixture {
 }
 
 // pass advances the time of the lab.
-func (s *fixture) pass(d time.Duration) {
-	s.lab.With(func(m *model.Model) { m.Advance(m.Now().Add(d)) })
+func (f *fixture) pass(d time.Duration) {
+	f.lab.With(func(m *model.Model) { m.Advance(m.Now().Add(d)) })
 }
 
 // serveSpec is serve with another cluster.
@@ -140,29 +140,29 @@ func serveLab(t *testing.T, of lab.Options, o lab.ConfigOptions) *fixture {
 }
 
 // reload loads a changed configuration: a file that it names was written again.
-func (s *fixture) reload(t *testing.T) {
+func (f *fixture) reload(t *testing.T) {
 	t.Helper()
-	if err := os.Chtimes(filepath.Join(filepath.Dir(s.config), "webhook.token"), time.Time{}, time.Now()); err != nil {
+	if err := os.Chtimes(filepath.Join(filepath.Dir(f.config), "webhook.token"), time.Time{}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Reload(); err != nil {
+	if err := f.Reload(); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // get requests a page.
-func (s *fixture) get(method, page string, header http.Header) *httptest.ResponseRecorder {
+func (f *fixture) get(method, page string, header http.Header) *httptest.ResponseRecorder {
 	w, r := httptest.NewRecorder(), httptest.NewRequest(method, page, nil)
 	maps.Copy(r.Header, header)
-	s.Handler().ServeHTTP(w, r)
-	fmt.Fprintf(&s.seen, "%s %s: %d %v\n%s\n", method, page, w.Code, w.Header(), w.Body)
+	f.Handler().ServeHTTP(w, r)
+	fmt.Fprintf(&f.seen, "%s %s: %d %v\n%s\n", method, page, w.Code, w.Header(), w.Body)
 	return w
 }
 
 // accounts are the lab's user names and passwords.
-func (s *fixture) accounts() map[string]string {
+func (f *fixture) accounts() map[string]string {
 	users, passwords := map[string]string{}, map[string]string{}
-	for _, line := range s.lab.Exports() {
+	for _, line := range f.lab.Exports() {
 		name, value, _ := strings.Cut(strings.TrimPrefix(line, "export HYPERVIGIL_LAB_"), "=")
 		if who, ok := strings.CutSuffix(name, "_USER"); ok {
 			users[who] = value
@@ -178,9 +178,9 @@ func (s *fixture) accounts() map[string]string {
 }
 
 // wantNoSecret searches all output of the exporter for the passwords of the lab, plain and in HTTP encoding.
-func (s *fixture) wantNoSecret(t *testing.T) {
+func (f *fixture) wantNoSecret(t *testing.T) {
 	t.Helper()
-	wantNoneOf(t, s.seen.String(), s.accounts())
+	wantNoneOf(t, f.seen.String(), f.accounts())
 }
 
 func wantNoneOf(t *testing.T, seen string, accounts map[string]string) {
@@ -199,9 +199,9 @@ func wantNoneOf(t *testing.T, seen string, accounts map[string]string) {
 
 // scrape probes a target like Prometheus, with a scrape timeout in seconds. late is the delay of the response after the deadline of the
 // probe.
-func (s *fixture) scrape(t *testing.T, module, target string, timeout float64) (families map[string][]string, late time.Duration) {
+func (f *fixture) scrape(t *testing.T, module, target string, timeout float64) (families map[string][]string, late time.Duration) {
 	t.Helper()
-	w, late := s.probe(t, module, target, timeout)
+	w, late := f.probe(t, module, target, timeout)
 	if w.Code != http.StatusOK {
 		t.Errorf("%s of %s: %d %s", module, target, w.Code, w.Body)
 	}
@@ -209,13 +209,13 @@ func (s *fixture) scrape(t *testing.T, module, target string, timeout float64) (
 }
 
 // probe is scrape with the raw response.
-func (s *fixture) probe(t *testing.T, module, target string, timeout float64) (w *httptest.ResponseRecorder, late time.Duration) {
+func (f *fixture) probe(t *testing.T, module, target string, timeout float64) (w *httptest.ResponseRecorder, late time.Duration) {
 	// The exporter subtracts 100 ms from the scrape timeout (default of timeout_offset).
 	ctx, cancel := context.WithTimeout(t.Context(), time.Duration(timeout*float64(time.Second))-100*time.Millisecond)
 	defer cancel()
 	stop := servetest.Late(ctx)
 	page := "/probe?" + url.Values{"module": {module}, "target": {target}}.Encode()
-	w = s.get(http.MethodGet, page, http.Header{"X-Prometheus-Scrape-Timeout-Seconds": {fmt.Sprint(timeout)}})
+	w = f.get(http.MethodGet, page, http.Header{"X-Prometheus-Scrape-Timeout-Seconds": {fmt.Sprint(timeout)}})
 	return w, stop()
 }
 
@@ -497,7 +497,7 @@ const lateness = 100 * time.Millisecond
 
 // query scrapes and compares. On a busy machine, responses can be late or lack their reason. The fault remains, so failed comparisons are
 // repeated, with more time each.
-func (s *fixture) query(t *testing.T, q question) {
+func (f *fixture) query(t *testing.T, q question) {
 	t.Helper()
 	tries, timeout := 1, 30.
 	if q.silent {
@@ -508,7 +508,7 @@ func (s *fixture) query(t *testing.T, q question) {
 	}
 	var problem []string
 	for ; tries > 0; tries, timeout = tries-1, 1.3*timeout {
-		if problem = s.check(t, q, timeout); len(problem) == 0 {
+		if problem = f.check(t, q, timeout); len(problem) == 0 {
 			return
 		}
 	}
@@ -516,9 +516,9 @@ func (s *fixture) query(t *testing.T, q question) {
 }
 
 // check scrapes once and returns the difference.
-func (s *fixture) check(t *testing.T, q question, timeout float64) (problem []string) {
+func (f *fixture) check(t *testing.T, q question, timeout float64) (problem []string) {
 	t.Helper()
-	w, late := s.probe(t, q.module, q.target, timeout)
+	w, late := f.probe(t, q.module, q.target, timeout)
 	if w.Code != http.StatusOK { // on a busy machine, the exporter rightly says that it is overloaded
 		return []string{fmt.Sprint(w.Code, " ", w.Body)}
 	}

@@ -105,17 +105,17 @@ func (m *metrics) loaded(at time.Time) {
 }
 
 // probed records a completed probe.
-func (m *metrics) probed(f *probeRun) {
-	f.mu.Lock()
-	took, result := f.ended.Sub(f.start), resultSuccess
-	for i := range f.outcomes {
-		if f.outcomes[i].result.Err != nil {
+func (m *metrics) probed(p *probeRun) {
+	p.mu.Lock()
+	took, result := p.ended.Sub(p.start), resultSuccess
+	for i := range p.outcomes {
+		if p.outcomes[i].result.Err != nil {
 			result = resultFailure
 		}
 	}
-	f.mu.Unlock()
-	m.probes.WithLabelValues(f.module.Name, result).Inc()
-	m.duration.WithLabelValues(f.module.Name).Observe(took.Seconds())
+	p.mu.Unlock()
+	m.probes.WithLabelValues(p.module.Name, result).Inc()
+	m.duration.WithLabelValues(p.module.Name).Observe(took.Seconds())
 }
 
 // newStaleNames returns a gauge for the number of stale host names.

@@ -12,6 +12,6 @@ const overloadedText = "Hypervigil is overloaded: the exporter could not run dur
 const hiccup = 2 * time.Second
 
 // starved reports whether the stalls of the exporter can explain a time-out of a probe.
-func (e *Exporter) starved(f *probeRun) bool {
-	return e.meter.Starved(f.start, f.timeout) && e.meter.Load().Lately >= hiccup
+func (e *Exporter) starved(p *probeRun) bool {
+	return e.meter.Starved(p.start, p.timeout) && e.meter.Load().Lately >= hiccup
 }

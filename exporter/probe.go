@@ -120,16 +120,16 @@ func probeTimeout(module, offset time.Duration, header string) time.Duration {
 
 // gather returns the metrics of a probe. If the target returns inconsistent data, such as two objects with the same name, only the
 // duplicate series are dropped.
-func (e *Exporter) gather(f *probeRun, outcomes []outcome, took time.Duration) families {
-	out, err := gather(answer{f.target, outcomes, took}.metrics())
+func (e *Exporter) gather(p *probeRun, outcomes []outcome, took time.Duration) families {
+	out, err := gather(answer{p.target, outcomes, took}.metrics())
 	text := ""
 	if err != nil {
 		e.metrics.gatherErrors.Inc()
 		text = err.Error()
 	}
 	// Log only changes, not every probe.
-	if before, _ := e.contradictions.Swap(f.module.Name+" "+f.target.name, text); err != nil && before != text {
-		level.Warn(e.logger).Log("msg", "inconsistent series dropped", "module", f.module.Name, "target", f.target.name, "err", err)
+	if before, _ := e.contradictions.Swap(p.module.Name+" "+p.target.name, text); err != nil && before != text {
+		level.Warn(e.logger).Log("msg", "inconsistent series dropped", "module", p.module.Name, "target", p.target.name, "err", err)
 	}
 	return out
 }

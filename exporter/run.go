@@ -99,39 +99,39 @@ type probeRuns struct {
 type hungKey struct{ target, collector string }
 
 // abandoned counts the collectors that are still running after their deadline, by target.
-func (f *probeRuns) abandoned() map[string]int {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (p *probeRuns) abandoned() map[string]int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	out := map[string]int{}
-	for k, n := range f.hung {
+	for k, n := range p.hung {
 		out[k.target] += n
 	}
 	return out
 }
 
-func (f *probeRuns) hang(k hungKey, by int) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.hung == nil {
-		f.hung = map[hungKey]int{}
+func (p *probeRuns) hang(k hungKey, by int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.hung == nil {
+		p.hung = map[hungKey]int{}
 	}
-	if f.hung[k] += by; f.hung[k] == 0 {
-		delete(f.hung, k)
+	if p.hung[k] += by; p.hung[k] == 0 {
+		delete(p.hung, k)
 	}
 }
 
-func (f *probeRuns) hangs(k hungKey) int {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.hung[k]
+func (p *probeRuns) hangs(k hungKey) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.hung[k]
 }
 
 // remove removes a completed probe, so that no other scrape joins it.
-func (f *probeRuns) remove(k runKey, ended *probeRun) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.open[k] == ended {
-		delete(f.open, k)
+func (p *probeRuns) remove(k runKey, ended *probeRun) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.open[k] == ended {
+		delete(p.open, k)
 	}
 }
 
@@ -172,19 +172,19 @@ func (e *Exporter) join(g *generation, m *config.Module, t *target, timeout time
 
 // run runs the collectors of a probe and returns at the end of the grace period at the latest. Collectors that still hang are counted and
 // continue in the background.
-func (e *Exporter) run(f *probeRun, l log.Logger) {
-	inflight := e.metrics.inflight.WithLabelValues(f.target.prober.String())
+func (e *Exporter) run(p *probeRun, l log.Logger) {
+	inflight := e.metrics.inflight.WithLabelValues(p.target.prober.String())
 	inflight.Inc()
 	defer inflight.Dec()
-	ctx, cancel := context.WithDeadline(e.ctx, f.deadline)
+	ctx, cancel := context.WithDeadline(e.ctx, p.deadline)
 	// Only the running collectors keep the session: its data of a large cluster is larger than the response, which does not need it.
-	collectors, wait := f.collectors, f.session.Wait
-	f.collectors, f.session = nil, probe.Session{}
+	collectors, wait := p.collectors, p.session.Wait
+	p.collectors, p.session = nil, probe.Session{}
 	var run []int
-	stuck := e.runs.hangs(hungKey{f.target.name, leftovers}) >= maxAbandoned
+	stuck := e.runs.hangs(hungKey{p.target.name, leftovers}) >= maxAbandoned
 	for i, c := range collectors {
-		if stuck || e.runs.hangs(hungKey{f.target.name, c.Name}) >= maxAbandoned {
-			f.finish(i, outcome{name: c.Name, result: probe.Result{Err: errNotRun}, reason: dial.ProviderHung, done: true})
+		if stuck || e.runs.hangs(hungKey{p.target.name, c.Name}) >= maxAbandoned {
+			p.finish(i, outcome{name: c.Name, result: probe.Result{Err: errNotRun}, reason: dial.ProviderHung, done: true})
 			continue
 		}
 		run = append(run, i)
@@ -193,7 +193,7 @@ func (e *Exporter) run(f *probeRun, l log.Logger) {
 	over := func() {
 		close(all)
 		cancel()
-		e.finishLeftovers(f.target.name, wait)
+		e.finishLeftovers(p.target.name, wait)
 	}
 	// The last collector to return cleans up. A separate goroutine that waits for all collectors would delay every probe by one scheduler
 	// round.
@@ -201,7 +201,7 @@ func (e *Exporter) run(f *probeRun, l log.Logger) {
 	running.Store(int32(len(run))) // a prober has about ten
 	for _, i := range run {
 		e.wg.Go(func() {
-			e.collect(ctx, f, i, collectors[i], l)
+			e.collect(ctx, p, i, collectors[i], l)
 			if running.Add(-1) == 0 {
 				over()
 			}
@@ -215,8 +215,8 @@ func (e *Exporter) run(f *probeRun, l log.Logger) {
 	case <-ctx.Done():
 		waitInSteps(all)
 	}
-	for _, name := range f.end() {
-		e.abandon(hungKey{f.target.name, name})
+	for _, name := range p.end() {
+		e.abandon(hungKey{p.target.name, name})
 		level.Debug(l).Log("msg", "collector abandoned", "collector", name)
 	}
 }
@@ -282,55 +282,55 @@ func (e *Exporter) collect(ctx context.Context, f *probeRun, i int, c probe.Coll
 }
 
 // finish stores the result of a collector. It returns false if the response was already sent without it.
-func (f *probeRun) finish(i int, o outcome) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if !f.ended.IsZero() {
+func (p *probeRun) finish(i int, o outcome) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.ended.IsZero() {
 		return false
 	}
-	f.outcomes[i] = o
+	p.outcomes[i] = o
 	return true
 }
 
 // end completes the probe and returns the names of the abandoned collectors. The outcomes do not change afterwards.
-func (f *probeRun) end() (abandoned []string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.ended = time.Now()
-	for i := range f.outcomes {
-		if o := &f.outcomes[i]; !o.done {
+func (p *probeRun) end() (abandoned []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.ended = time.Now()
+	for i := range p.outcomes {
+		if o := &p.outcomes[i]; !o.done {
 			abandoned = append(abandoned, o.name)
-			f.giveUp(o, f.ended)
+			p.giveUp(o, p.ended)
 		}
 	}
 	return abandoned
 }
 
 // giveUp sets the outcome of a collector that did not return.
-func (f *probeRun) giveUp(o *outcome, now time.Time) {
+func (p *probeRun) giveUp(o *outcome, now time.Time) {
 	o.result = probe.Result{Err: errAbandoned}
-	o.reason, o.timeout, o.duration = dial.ProviderHung, true, now.Sub(f.start)
+	o.reason, o.timeout, o.duration = dial.ProviderHung, true, now.Sub(p.start)
 }
 
 // wait returns the outcomes when the probe is complete or ctx ends.
-func (f *probeRun) wait(ctx context.Context) (outcomes []outcome, took time.Duration) {
+func (p *probeRun) wait(ctx context.Context) (outcomes []outcome, took time.Duration) {
 	select {
-	case <-f.done:
+	case <-p.done:
 	case <-ctx.Done():
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	outcomes = slices.Clone(f.outcomes)
-	now := f.ended
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	outcomes = slices.Clone(p.outcomes)
+	now := p.ended
 	if now.IsZero() {
 		now = time.Now()
 		for i := range outcomes {
 			if !outcomes[i].done {
-				f.giveUp(&outcomes[i], now)
+				p.giveUp(&outcomes[i], now)
 			}
 		}
 	}
-	return outcomes, now.Sub(f.start)
+	return outcomes, now.Sub(p.start)
 }
 
 // chosen returns the collectors that a module selects. Without names it returns all.

@@ -11,10 +11,10 @@ import (
 )
 
 // wantStopped waits until the page /stopped lists exactly these VMs.
-func (s *fixture) wantStopped(t *testing.T, vms ...string) {
+func (f *fixture) wantStopped(t *testing.T, vms ...string) {
 	t.Helper()
 	for end := time.Now().Add(30 * time.Second); ; time.Sleep(5 * time.Millisecond) {
-		w := s.get(http.MethodGet, "/stopped", nil)
+		w := f.get(http.MethodGet, "/stopped", nil)
 		if w.Code != http.StatusOK {
 			t.Fatalf("/stopped: %d %s", w.Code, w.Body)
 		}

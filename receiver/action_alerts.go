@@ -42,28 +42,28 @@ type actionAlerts struct {
 }
 
 // run posts new alerts until ctx ends.
-func (n *actionAlerts) run(ctx context.Context) {
-	every(ctx, actionAlertsEvery, n.look)
+func (a *actionAlerts) run(ctx context.Context) {
+	every(ctx, actionAlertsEvery, a.look)
 }
 
-func (n *actionAlerts) look(ctx context.Context) {
-	if !n.config().Receiver.ActionAlerts {
+func (a *actionAlerts) look(ctx context.Context) {
+	if !a.config().Receiver.ActionAlerts {
 		return
 	}
-	list := notices(n.state(), n.url, time.Now())
+	list := notices(a.state(), a.url, time.Now())
 	if len(list) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, actionAlertsTimeout)
 	defer cancel()
-	err := n.post(ctx, list)
+	err := a.post(ctx, list)
 	switch {
-	case err != nil && !n.failed:
-		level.Warn(n.logger).Log("msg", "informational alerts not posted", "err", err)
-	case err == nil && n.failed:
-		level.Info(n.logger).Log("msg", "informational alerts posted again")
+	case err != nil && !a.failed:
+		level.Warn(a.logger).Log("msg", "informational alerts not posted", "err", err)
+	case err == nil && a.failed:
+		level.Info(a.logger).Log("msg", "informational alerts posted again")
 	}
-	n.failed = err != nil
+	a.failed = err != nil
 }
 
 // notices lists the recoveries of the last actionAlertsDuration. Their label hypervigil="info" keeps them away from the receiver, which

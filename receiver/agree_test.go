@@ -77,12 +77,12 @@ func newTheatre(t *testing.T, mode string) theatre {
 }
 
 // play shows the world every few seconds. If a fault is impossible because of an earlier one, it ends there.
-func (s theatre) play(seed uint64, duration time.Duration, steps []simulate.ScriptStep, watch func(moment)) {
+func (t theatre) play(seed uint64, duration time.Duration, steps []simulate.ScriptStep, watch func(moment)) {
 	down, next := map[server]time.Time{}, time.Time{}
 	var alerts overview.Alerts
 	barred := map[server]bool{}
-	_, _ = s.Play(simulate.Script{
-		Spec: s.spec, Policy: "mode: " + s.mode, Seed: seed, Steps: steps, MinWait: duration, MaxWait: duration,
+	_, _ = t.Play(simulate.Script{
+		Spec: t.spec, Policy: "mode: " + t.mode, Seed: seed, Steps: steps, MinWait: duration, MaxWait: duration,
 		Actor: func(*model.Model) time.Duration { return lookEvery },
 		Watch: func(w simulate.Sight) {
 			for _, v := range w.Model.VMs {
@@ -107,7 +107,7 @@ func (s theatre) play(seed uint64, duration time.Duration, steps []simulate.Scri
 				m.gone[of] = w.At.Sub(since)
 			}
 			if !slices.ContainsFunc(steps, func(s simulate.ScriptStep) bool { return s.Request.Fault == drill.AlertmanagerDown }) {
-				alerts = s.firing(w, steps)
+				alerts = t.firing(w, steps)
 			}
 			m.alerts = alerts
 			watch(m)
@@ -131,12 +131,12 @@ var operatorAlerts = map[string]struct {
 }
 
 // firing are the alerts that Alertmanager has.
-func (s theatre) firing(w simulate.Sight, steps []simulate.ScriptStep) overview.Alerts {
+func (t theatre) firing(w simulate.Sight, steps []simulate.ScriptStep) overview.Alerts {
 	l := overview.Alerts{At: w.At}
 	for _, step := range steps {
 		rule, has := operatorAlerts[step.Request.Fault]
 		a := overview.Alert{
-			VM: evidence.VM{Cluster: s.spec.Cluster}, Name: rule.name, Severity: "critical", Since: w.Began.Add(step.At + rule.after),
+			VM: evidence.VM{Cluster: t.spec.Cluster}, Name: rule.name, Severity: "critical", Since: w.Began.Add(step.At + rule.after),
 			Summary: "Summary of " + rule.name + ".", Description: "Act now.", Runbook: "https://runbooks.example/" + rule.name,
 		}
 		if rule.ofVM {

@@ -33,67 +33,67 @@ func newCurrentGateway(cfg *config.Config, s *gateway.Gateway) *currentGateway {
 }
 
 // hold returns the present generation, whose site stays open until its users' Done is called.
-func (w *currentGateway) hold() *generation {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.present.users.Add(1)
-	return w.present
+func (c *currentGateway) hold() *generation {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.present.users.Add(1)
+	return c.present
 }
 
 // acquire is hold for the driver.
-func (w *currentGateway) acquire() (s Site, release func()) {
-	g := w.hold()
+func (c *currentGateway) acquire() (s Site, release func()) {
+	g := c.hold()
 	return g, g.users.Done
 }
 
 // staleNames counts the host names whose last known addresses are used.
-func (w *currentGateway) staleNames() float64 {
-	g := w.hold()
+func (c *currentGateway) staleNames() float64 {
+	g := c.hold()
 	defer g.users.Done()
 	return float64(len(g.StaleNames()))
 }
 
 // swap replaces the site by that of another configuration.
-func (w *currentGateway) swap(cfg *config.Config, s *gateway.Gateway) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	old := w.present
-	w.present = &generation{Gateway: s, config: cfg}
-	w.retired.Go(func() {
+func (c *currentGateway) swap(cfg *config.Config, s *gateway.Gateway) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	old := c.present
+	c.present = &generation{Gateway: s, config: cfg}
+	c.retired.Go(func() {
 		old.users.Wait()
 		_ = old.Close() // only idle connections
 	})
 }
 
 // close closes the present site and waits for the replaced ones.
-func (w *currentGateway) close() error {
-	w.mu.Lock()
-	g := w.present
-	w.mu.Unlock()
+func (c *currentGateway) close() error {
+	c.mu.Lock()
+	g := c.present
+	c.mu.Unlock()
 	g.users.Wait()
 	err := g.Close()
-	w.retired.Wait()
+	c.retired.Wait()
 	g.Clients().Settle()
 	return err
 }
 
 // remember writes what is known about the passwords, for the next start.
-func (w *currentGateway) remember() {
-	g := w.hold()
+func (c *currentGateway) remember() {
+	g := c.hold()
 	defer g.users.Done()
 	g.Clients().Remember()
 }
 
 // post sends informational alerts to every Alertmanager.
-func (w *currentGateway) post(ctx context.Context, list []alertmanager.Notice) error {
-	g := w.hold()
+func (c *currentGateway) post(ctx context.Context, list []alertmanager.Notice) error {
+	g := c.hold()
 	defer g.users.Done()
 	return g.Post(ctx, list)
 }
 
 // alerts lists the alerts that fire.
-func (w *currentGateway) alerts(ctx context.Context) ([]alertmanager.Firing, error) {
-	g := w.hold()
+func (c *currentGateway) alerts(ctx context.Context) ([]alertmanager.Firing, error) {
+	g := c.hold()
 	defer g.users.Done()
 	return g.Firing(ctx)
 }

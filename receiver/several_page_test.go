@@ -176,18 +176,18 @@ var (
 )
 
 // of replaces the addresses and paths in a text for a machine.
-func (p substitutes) of(n int, text string) string {
-	text = pageListener.ReplaceAllStringFunc(text, func(s string) string {
-		if port, ok := p.ports[strings.Replace(s, "0.0.0.0", fmt.Sprintf("mon%d.corp.example", n), 1)]; ok {
+func (s substitutes) of(n int, text string) string {
+	text = pageListener.ReplaceAllStringFunc(text, func(found string) string {
+		if port, ok := s.ports[strings.Replace(found, "0.0.0.0", fmt.Sprintf("mon%d.corp.example", n), 1)]; ok {
 			return port
 		}
 		return "127.0.0.1:0"
 	})
-	for from, to := range p.ports {
+	for from, to := range s.ports {
 		text = strings.ReplaceAll(text, from, to)
 	}
-	text = etcdCertificate.ReplaceAllString(text, filepath.Join(p.dir, "etcd.$1"))
-	text = pageCertificate.ReplaceAllString(text, filepath.Join(p.dir, "hv.$1"))
-	text = strings.ReplaceAll(text, "/etc/hypervigil/web.yml", filepath.Join(p.dir, "web.yml"))
-	return strings.ReplaceAll(text, "/var/lib/etcd", filepath.Join(p.dir, fmt.Sprintf("etcd%d", n)))
+	text = etcdCertificate.ReplaceAllString(text, filepath.Join(s.dir, "etcd.$1"))
+	text = pageCertificate.ReplaceAllString(text, filepath.Join(s.dir, "hv.$1"))
+	text = strings.ReplaceAll(text, "/etc/hypervigil/web.yml", filepath.Join(s.dir, "web.yml"))
+	return strings.ReplaceAll(text, "/var/lib/etcd", filepath.Join(s.dir, fmt.Sprintf("etcd%d", n)))
 }

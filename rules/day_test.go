@@ -305,28 +305,28 @@ type written struct {
 }
 
 // put writes a value at a step; the steps since the last one have none.
-func (s *written) put(step int, value string) {
-	if step == s.steps && value == s.last {
-		s.same++
-		s.steps++
+func (w *written) put(step int, value string) {
+	if step == w.steps && value == w.last {
+		w.same++
+		w.steps++
 		return
 	}
-	s.flush()
-	if gap := step - s.steps; gap > 0 {
-		fmt.Fprintf(&s.b, "_x%d ", gap)
+	w.flush()
+	if gap := step - w.steps; gap > 0 {
+		fmt.Fprintf(&w.b, "_x%d ", gap)
 	}
-	s.last, s.same, s.steps = value, 1, step+1
+	w.last, w.same, w.steps = value, 1, step+1
 }
 
-func (s *written) flush() {
+func (w *written) flush() {
 	switch {
-	case s.same == 0:
-	case s.same == 1 || s.last == "stale":
-		s.b.WriteString(strings.Repeat(s.last+" ", s.same))
+	case w.same == 0:
+	case w.same == 1 || w.last == "stale":
+		w.b.WriteString(strings.Repeat(w.last+" ", w.same))
 	default:
-		fmt.Fprintf(&s.b, "%s+0x%d ", s.last, s.same-1)
+		fmt.Fprintf(&w.b, "%s+0x%d ", w.last, w.same-1)
 	}
-	s.same = 0
+	w.same = 0
 }
 
 // trace plays the plan and writes what Prometheus gets until the end. The slower targets' series have a value in one step of

@@ -137,13 +137,13 @@ type target struct {
 	scrape        func(t time.Duration) scrape
 }
 
-func (w *fakeCluster) targets(timing Timing) []target {
+func (f *fakeCluster) targets(timing Timing) []target {
 	var all []target
-	for _, name := range slices.Sorted(maps.Keys(w.sql)) {
+	for _, name := range slices.Sorted(maps.Keys(f.sql)) {
 		vm, instance, _ := strings.Cut(name, "/")
 		discovered := []string{"cluster", "hv-cl1", "vm", vm, "sql_instance", instance}
-		all = append(all, target{"mssql_availability", "hv-cl1/" + name, discovered, timing.SQL, w.forgotten, func(t time.Duration) scrape {
-			reason := w.sql[name](t)
+		all = append(all, target{"mssql_availability", "hv-cl1/" + name, discovered, timing.SQL, f.forgotten, func(t time.Duration) scrape {
+			reason := f.sql[name](t)
 			if reason == lost {
 				return nil
 			}
@@ -153,16 +153,16 @@ func (w *fakeCluster) targets(timing Timing) []target {
 			if reason == "" {
 				s[series("mssql_up", labels...)] = 1
 			}
-			if ends := w.expiry[name]; ends != nil {
+			if ends := f.expiry[name]; ends != nil {
 				s[series("probe_tls_earliest_cert_expiry_timestamp_seconds", labels...)] = number(ends(t))
 			}
 			return s
 		}})
-		reported := w.errorSets[name]
+		reported := f.errorSets[name]
 		if reported == nil {
 			continue
 		}
-		all = append(all, target{"mssql_diagnostics", "hv-cl1/" + name, discovered, timing.Host, w.forgotten, func(t time.Duration) scrape {
+		all = append(all, target{"mssql_diagnostics", "hv-cl1/" + name, discovered, timing.Host, f.forgotten, func(t time.Duration) scrape {
 			s := scrape{}
 			labels := []string{"cluster", "hv-cl1", "vm", vm, "sql_instance", instance}
 			sets := reported(t)
@@ -181,16 +181,16 @@ func (w *fakeCluster) targets(timing Timing) []target {
 			return s
 		}})
 	}
-	for _, node := range slices.Sorted(maps.Keys(w.hosts)) {
-		all = append(all, target{"hyperv", "hv-cl1/" + node, []string{"cluster", "hv-cl1", "node", node}, timing.Host, nil, func(t time.Duration) scrape { return w.host(node, t) }})
+	for _, node := range slices.Sorted(maps.Keys(f.hosts)) {
+		all = append(all, target{"hyperv", "hv-cl1/" + node, []string{"cluster", "hv-cl1", "node", node}, timing.Host, nil, func(t time.Duration) scrape { return f.host(node, t) }})
 	}
-	if w.cluster != nil {
-		all = append(all, target{"wsfc", "hv-cl1", []string{"cluster", "hv-cl1"}, timing.Host, nil, w.view})
+	if f.cluster != nil {
+		all = append(all, target{"wsfc", "hv-cl1", []string{"cluster", "hv-cl1"}, timing.Host, nil, f.view})
 	}
-	all = append(all, w.asked...)
-	for _, name := range slices.Sorted(maps.Keys(w.own)) {
+	all = append(all, f.asked...)
+	for _, name := range slices.Sorted(maps.Keys(f.own)) {
 		job, instance, _ := strings.Cut(name, " ")
-		all = append(all, target{job, instance, nil, timing.Self, nil, w.own[name]})
+		all = append(all, target{job, instance, nil, timing.Self, nil, f.own[name]})
 	}
 	return all
 }
@@ -204,8 +204,8 @@ func number(s string) float64 {
 	return v
 }
 
-func (w *fakeCluster) host(node string, t time.Duration) scrape {
-	reason := w.hosts[node](t)
+func (f *fakeCluster) host(node string, t time.Duration) scrape {
+	reason := f.hosts[node](t)
 	if reason == lost {
 		return nil
 	}
@@ -215,8 +215,8 @@ func (w *fakeCluster) host(node string, t time.Duration) scrape {
 	if reason != "" {
 		return s
 	}
-	for _, name := range slices.Sorted(maps.Keys(w.vms)) {
-		reported := w.vms[name](t)
+	for _, name := range slices.Sorted(maps.Keys(f.vms)) {
+		reported := f.vms[name](t)
 		on, vm, _ := strings.Cut(name, "/")
 		if on != node || reported == "" {
 			continue
@@ -225,7 +225,7 @@ func (w *fakeCluster) host(node string, t time.Duration) scrape {
 		s.states("hyperv_vm_state", "state", []string{"running", "off", "saved", "paused", "starting", "critical"}, state, append(labels, "vm", vm)...)
 		if state != "off" {
 			up := 24*time.Hour + t
-			if of := w.uptimes[vm]; of != nil {
+			if of := f.uptimes[vm]; of != nil {
 				up = of(t)
 			}
 			s[series("hyperv_vm_uptime_seconds", append(labels, "vm", vm)...)] = up.Seconds()
@@ -235,8 +235,8 @@ func (w *fakeCluster) host(node string, t time.Duration) scrape {
 	return s
 }
 
-func (w *fakeCluster) view(t time.Duration) scrape {
-	reason := w.cluster(t)
+func (f *fakeCluster) view(t time.Duration) scrape {
+	reason := f.cluster(t)
 	if reason == lost {
 		return nil
 	}
@@ -246,8 +246,8 @@ func (w *fakeCluster) view(t time.Duration) scrape {
 	if reason != "" {
 		return s
 	}
-	for _, node := range slices.Sorted(maps.Keys(w.nodes)) {
-		state, flag := w.nodes[node](t), ""
+	for _, node := range slices.Sorted(maps.Keys(f.nodes)) {
+		state, flag := f.nodes[node](t), ""
 		if state == "isolated" {
 			// An isolated node still counts as up by its state (CLUSTER_NODE_STATE); only the status says so.
 			state, flag = "up", "isolated"
@@ -255,14 +255,14 @@ func (w *fakeCluster) view(t time.Duration) scrape {
 		s.states("wsfc_node_state", "state", []string{"up", "down", "paused", "joining", "unknown", "other"}, state, append(labels, "node", node)...)
 		s.states("wsfc_node_status_flag", "flag", []string{"isolated", "quarantined", "drain_in_progress"}, flag, append(labels, "node", node)...)
 	}
-	for _, vm := range slices.Sorted(maps.Keys(w.owners)) {
+	for _, vm := range slices.Sorted(maps.Keys(f.owners)) {
 		group := append(labels, "vm", vm, "group", "Group of "+vm)
-		s[series("wsfc_group_owner_info", append(group, "node", w.owners[vm](t))...)] = 1
-		s.states("wsfc_group_state", "state", []string{"online", "offline", "failed", "partial_online", "pending"}, w.groups[vm](t), group...)
+		s[series("wsfc_group_owner_info", append(group, "node", f.owners[vm](t))...)] = 1
+		s.states("wsfc_group_state", "state", []string{"online", "offline", "failed", "partial_online", "pending"}, f.groups[vm](t), group...)
 	}
 	votes := "3"
-	if w.votes != nil {
-		votes = w.votes(t)
+	if f.votes != nil {
+		votes = f.votes(t)
 	}
 	s[series("wsfc_quorum_votes_current", labels...)], s[series("wsfc_quorum_votes_needed", labels...)] = number(votes), 2
 	// Groups that are not in the inventory have no vm.
@@ -271,11 +271,11 @@ func (w *fakeCluster) view(t time.Duration) scrape {
 }
 
 // restarts restarts a machine at a moment.
-func (w *fakeCluster) restarts(vm string, at time.Duration) {
-	if w.uptimes == nil {
-		w.uptimes = map[string]func(time.Duration) time.Duration{}
+func (f *fakeCluster) restarts(vm string, at time.Duration) {
+	if f.uptimes == nil {
+		f.uptimes = map[string]func(time.Duration) time.Duration{}
 	}
-	w.uptimes[vm] = func(t time.Duration) time.Duration {
+	f.uptimes[vm] = func(t time.Duration) time.Duration {
 		if t < at {
 			return 24*time.Hour + t
 		}
@@ -285,9 +285,9 @@ func (w *fakeCluster) restarts(vm string, at time.Duration) {
 
 // feels adds what shows pressure: a host's counters, which are read once a minute, and those of its VMs by their names. Each has two shares,
 // of CPU and of memory, as in "0.2 0.6", and is empty for a VM on another host.
-func (w *fakeCluster) feels(timing Timing, node string, host at, machines map[string]at) {
+func (f *fakeCluster) feels(timing Timing, node string, host at, machines map[string]at) {
 	labels := []string{"cluster", "hv-cl1", "node", node}
-	w.asked = append(w.asked, target{"hyperv_performance", "hv-cl1/" + node, labels, counters, nil, func(t time.Duration) scrape {
+	f.asked = append(f.asked, target{"hyperv_performance", "hv-cl1/" + node, labels, counters, nil, func(t time.Duration) scrape {
 		reported := host(t)
 		if reported == lost {
 			return nil
@@ -313,13 +313,13 @@ func (w *fakeCluster) feels(timing Timing, node string, host at, machines map[st
 
 // announced has the receiver report why the guest of SQL01 gets time: shutdown, servicing, pending_reboot, or nothing; lost if the receiver
 // cannot be scraped.
-func (w *fakeCluster) announced(timing Timing, says at) {
-	w.announcedOf(timing, map[string]at{"SQL01": says})
+func (f *fakeCluster) announced(timing Timing, says at) {
+	f.announcedOf(timing, map[string]at{"SQL01": says})
 }
 
 // announcedOf is announced for several VMs. The first one decides whether the receiver can be scraped.
-func (w *fakeCluster) announcedOf(timing Timing, machines map[string]at) {
-	w.asked = append(w.asked, target{"hypervigil_receiver", "127.0.0.1:9878", nil, timing.Self, nil, func(t time.Duration) scrape {
+func (f *fakeCluster) announcedOf(timing Timing, machines map[string]at) {
+	f.asked = append(f.asked, target{"hypervigil_receiver", "127.0.0.1:9878", nil, timing.Self, nil, func(t time.Duration) scrape {
 		s := scrape{}
 		for _, vm := range slices.Sorted(maps.Keys(machines)) {
 			reported := machines[vm](t)
@@ -333,9 +333,9 @@ func (w *fakeCluster) announcedOf(timing Timing, machines map[string]at) {
 }
 
 // warns asks an instance in what state its component resource is.
-func (w *fakeCluster) warns(timing Timing, vm, instance string, says at) {
+func (f *fakeCluster) warns(timing Timing, vm, instance string, says at) {
 	labels := []string{"cluster", "hv-cl1", "vm", vm, "sql_instance", instance}
-	w.asked = append(w.asked, target{"mssql_diagnostics", "hv-cl1/" + vm + "/" + instance, labels, timing.Host, nil, func(t time.Duration) scrape {
+	f.asked = append(f.asked, target{"mssql_diagnostics", "hv-cl1/" + vm + "/" + instance, labels, timing.Host, nil, func(t time.Duration) scrape {
 		reported := says(t)
 		if reported == lost {
 			return nil
@@ -347,8 +347,8 @@ func (w *fakeCluster) warns(timing Timing, vm, instance string, says at) {
 }
 
 // lists has the exporter list an instance that has stopped; lost if the list cannot be scraped.
-func (w *fakeCluster) lists(stopped at) {
-	w.asked = append(w.asked, target{"mssql_stopped", "127.0.0.1:9877", nil, time.Second, nil, func(t time.Duration) scrape {
+func (f *fakeCluster) lists(stopped at) {
+	f.asked = append(f.asked, target{"mssql_stopped", "127.0.0.1:9877", nil, time.Second, nil, func(t time.Duration) scrape {
 		reported := stopped(t)
 		vm, instance, ok := strings.Cut(reported, "/")
 		switch {
@@ -363,7 +363,7 @@ func (w *fakeCluster) lists(stopped at) {
 
 // series samples the world as Prometheus would until the end: at each target's own interval, up beside the samples, a
 // stale marker where a series was in the last scrape and is not in this one.
-func (w *fakeCluster) series(timing Timing, step, end time.Duration) map[string][]string {
+func (f *fakeCluster) series(timing Timing, step, end time.Duration) map[string][]string {
 	steps := int(end/step) + 1
 	all := map[string][]string{}
 	put := func(name string, i int, value string) {
@@ -374,7 +374,7 @@ func (w *fakeCluster) series(timing Timing, step, end time.Duration) map[string]
 		}
 		values[i] = value
 	}
-	for _, target := range w.targets(timing) {
+	for _, target := range f.targets(timing) {
 		own, names := fmt.Sprintf("{instance=%q,job=%q,", target.instance, target.job), map[string]string{}
 		labelled := func(name string) string {
 			if names[name] == "" {
@@ -386,7 +386,7 @@ func (w *fakeCluster) series(timing Timing, step, end time.Duration) map[string]
 		known := false
 		for i := 0; i < steps; i += max(1, int(target.every/step)) {
 			t := time.Duration(i) * step
-			if w.off != nil && w.off(t) {
+			if f.off != nil && f.off(t) {
 				continue
 			}
 			forgotten := target.forgotten != nil && target.forgotten(t)
@@ -394,7 +394,7 @@ func (w *fakeCluster) series(timing Timing, step, end time.Duration) map[string]
 			if !forgotten {
 				now = target.scrape(t)
 			}
-			if w.omitZeros {
+			if f.omitZeros {
 				maps.DeleteFunc(now, omitted)
 			}
 			for name := range before {

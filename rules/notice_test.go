@@ -119,12 +119,12 @@ func receiver(change own) own {
 }
 
 // programs adds our own programs to a world.
-func (w *fakeCluster) programs(exporter, receiver func(t time.Duration) scrape) *fakeCluster {
-	w.own = map[string]func(time.Duration) scrape{
+func (f *fakeCluster) programs(exporter, receiver func(t time.Duration) scrape) *fakeCluster {
+	f.own = map[string]func(time.Duration) scrape{
 		exporterJob + " " + exporterAt: exporter,
 		receiverJob + " " + receiverAt: receiver,
 	}
-	return w
+	return f
 }
 
 // exporter is a healthy exporter.
@@ -160,11 +160,11 @@ func noticeScenarios(timing Timing) []scenario {
 		repaired = func(d time.Duration) time.Duration { return fault + d }
 		well     = exporter(nil)
 	)
-	story := func(name string, w *fakeCluster, end time.Duration, fires ...alert) scenario {
-		if w.own == nil {
-			w.programs(well.scrape, receiver(nil).scrape)
+	story := func(name string, f *fakeCluster, end time.Duration, fires ...alert) scenario {
+		if f.own == nil {
+			f.programs(well.scrape, receiver(nil).scrape)
 		}
-		return scenario{name: name, cluster: w, end: end, fires: append(underBothNames(fires), watchdog()), watch: notices}
+		return scenario{name: name, cluster: f, end: end, fires: append(underBothNames(fires), watchdog()), watch: notices}
 	}
 	// said is a story of the receiver's own metrics, from the fault until repaired.
 	reported := func(name string, duration, end time.Duration, change own, fires ...alert) scenario {
@@ -191,8 +191,8 @@ func noticeScenarios(timing Timing) []scenario {
 	risingUntil := func(duration time.Duration) time.Duration { return repaired(duration) - 2*timing.Self + 5*minute }
 	// ends has a certificate that has less than 14 days from the fault on, until it is replaced.
 	ends := func(replaced time.Duration) *fakeCluster {
-		return with(healthy(), func(w *fakeCluster) {
-			w.expiry = map[string]at{
+		return with(healthy(), func(f *fakeCluster) {
+			f.expiry = map[string]at{
 				"SQL01/PAYROLL": func(t time.Duration) string {
 					if t >= repaired(replaced) {
 						return fmt.Sprint((1000 * 24 * time.Hour).Seconds())
@@ -225,8 +225,8 @@ func noticeScenarios(timing Timing) []scenario {
 	}
 	// undiscovered has no target that is a SQL Server, as long as that lasts.
 	undiscovered := func(duration time.Duration) *fakeCluster {
-		return with(quiet(), func(w *fakeCluster) {
-			w.forgotten = func(t time.Duration) bool { return t >= fault && t < repaired(duration) }
+		return with(quiet(), func(f *fakeCluster) {
+			f.forgotten = func(t time.Duration) bool { return t >= fault && t < repaired(duration) }
 		})
 	}
 	// notified has a receiver to which nothing came for so long.
@@ -268,18 +268,18 @@ func noticeScenarios(timing Timing) []scenario {
 	// updating has the guest of SQL01 silent for so long, after it announced an update (1) or not (0).
 	updating := func(name string, announced float64, duration, end time.Duration, fires ...alert) scenario {
 		says := receiver(own{transition: is(announced)})
-		return story(name, with(healthy(), func(w *fakeCluster) {
-			w.programs(well.scrape, says.scrape)
-			w.sql["SQL01/MSSQLSERVER"] = during(fault, repaired(duration), string(dial.TCPTimeout), "")
-			w.sql["SQL01/PAYROLL"] = w.sql["SQL01/MSSQLSERVER"]
-			w.vms["HV1/SQL01"] = during(fault, repaired(duration), "running lost_communication", "running ok")
+		return story(name, with(healthy(), func(f *fakeCluster) {
+			f.programs(well.scrape, says.scrape)
+			f.sql["SQL01/MSSQLSERVER"] = during(fault, repaired(duration), string(dial.TCPTimeout), "")
+			f.sql["SQL01/PAYROLL"] = f.sql["SQL01/MSSQLSERVER"]
+			f.vms["HV1/SQL01"] = during(fault, repaired(duration), "running lost_communication", "running ok")
 		}), repaired(end), fires...)
 	}
 	// crashed has nothing listen on the port of an instance for so long, and a receiver with these metrics.
 	crashed := func(duration time.Duration, says own) *fakeCluster {
-		return with(healthy(), func(w *fakeCluster) {
-			w.sql["SQL01/MSSQLSERVER"] = during(fault, repaired(duration), string(dial.Refused), "")
-			w.programs(well.scrape, receiver(says).scrape)
+		return with(healthy(), func(f *fakeCluster) {
+			f.sql["SQL01/MSSQLSERVER"] = during(fault, repaired(duration), string(dial.Refused), "")
+			f.programs(well.scrape, receiver(says).scrape)
 		})
 	}
 	needed := func(instance string, from, until time.Duration) alert {
@@ -288,7 +288,7 @@ func noticeScenarios(timing Timing) []scenario {
 	const ourGroup = "/etc/prometheus/hypervigil.rules.yml;hypervigil-act"
 	// prometheus evaluates these rules; another one beside it does not, and has trouble of its own.
 	prometheus := func(metric, group string, duration time.Duration) *fakeCluster {
-		return with(quiet(), func(w *fakeCluster) {
+		return with(quiet(), func(f *fakeCluster) {
 			of := func(duration time.Duration, groups ...string) func(time.Duration) scrape {
 				return func(t time.Duration) scrape {
 					s := scrape{"prometheus_notifications_dropped_total{}": 0}
@@ -304,7 +304,7 @@ func noticeScenarios(timing Timing) []scenario {
 					return s
 				}
 			}
-			w.asked = []target{
+			f.asked = []target{
 				{"prometheus", "ours:9090", nil, timing.Self, nil, of(duration, ourGroup)},
 				{"prometheus", "theirs:9090", nil, timing.Self, nil, of(time.Hour, "/etc/prometheus/node.rules.yml;node")},
 			}
@@ -324,15 +324,15 @@ func noticeScenarios(timing Timing) []scenario {
 		story("Alertmanager restarts", prometheus("prometheus_notifications_dropped_total", "", minute), repaired(6*minute)),
 		story("another Prometheus has all of that", prometheus("prometheus_notifications_dropped_total", "", 0), repaired(minute)),
 
-		story("one instance of two that is silent for a minute has an alert", with(healthy(), func(w *fakeCluster) {
-			w.sql["SQL01/PAYROLL"] = during(fault, repaired(2*minute), string(dial.TCPTimeout), "")
+		story("one instance of two that is silent for a minute has an alert", with(healthy(), func(f *fakeCluster) {
+			f.sql["SQL01/PAYROLL"] = during(fault, repaired(2*minute), string(dial.TCPTimeout), "")
 		}), repaired(3*minute), unreachable(fault+minute, repaired(2*minute))),
-		story("silence for less than a minute is not", with(healthy(), func(w *fakeCluster) {
-			w.sql["SQL01/PAYROLL"] = during(fault, repaired(minute-timing.TellEvaluation), string(dial.TCPTimeout), "")
+		story("silence for less than a minute is not", with(healthy(), func(f *fakeCluster) {
+			f.sql["SQL01/PAYROLL"] = during(fault, repaired(minute-timing.TellEvaluation), string(dial.TCPTimeout), "")
 		}), repaired(2*minute)),
-		story("what is acted on has no second alert", with(healthy(), func(w *fakeCluster) {
+		story("what is acted on has no second alert", with(healthy(), func(f *fakeCluster) {
 			silent := during(fault, repaired(2*minute), string(dial.TCPTimeout), "")
-			w.sql["SQL01/MSSQLSERVER"], w.sql["SQL01/PAYROLL"] = silent, silent
+			f.sql["SQL01/MSSQLSERVER"], f.sql["SQL01/PAYROLL"] = silent, silent
 		}), repaired(3*minute)),
 
 		updating("a guest that restarts for an update within ten minutes wakes nobody", 1, 10*minute, 13*minute),
@@ -340,80 +340,80 @@ func noticeScenarios(timing Timing) []scenario {
 			needed("-", unansweredFrom+7*minute+moment, repaired(12*minute))),
 		updating("a guest that comes back just before the alert wakes nobody", 0, unansweredFrom+7*minute-moment-fault, 10*minute),
 		updating("one that takes longer has an alert", 1, 12*minute, 13*minute, restarting(unansweredFrom+10*minute, repaired(12*minute)-moment+Keep(timing.Host)).inRange()),
-		story("one that shuts down, and keeps its heartbeat for a while, wakes nobody", with(healthy(), func(w *fakeCluster) {
-			w.programs(well.scrape, receiver(own{series("hypervigil_guest_in_transition", "cluster", "hv-cl1", "vm", "SQL01", "reason", "shutdown"): is(1)}).scrape)
-			w.sql["SQL01/MSSQLSERVER"] = during(fault, repaired(5*minute), string(dial.TCPTimeout), "")
-			w.sql["SQL01/PAYROLL"] = w.sql["SQL01/MSSQLSERVER"]
+		story("one that shuts down, and keeps its heartbeat for a while, wakes nobody", with(healthy(), func(f *fakeCluster) {
+			f.programs(well.scrape, receiver(own{series("hypervigil_guest_in_transition", "cluster", "hv-cl1", "vm", "SQL01", "reason", "shutdown"): is(1)}).scrape)
+			f.sql["SQL01/MSSQLSERVER"] = during(fault, repaired(5*minute), string(dial.TCPTimeout), "")
+			f.sql["SQL01/PAYROLL"] = f.sql["SQL01/MSSQLSERVER"]
 		}), repaired(6*minute)),
-		story("one that stops its SQL Servers and does not finish its shutdown has an alert", with(healthy(), func(w *fakeCluster) {
-			w.programs(well.scrape, receiver(own{series("hypervigil_guest_in_transition", "cluster", "hv-cl1", "vm", "SQL01", "reason", "shutdown"): is(1)}).scrape)
-			w.sql["SQL01/MSSQLSERVER"] = during(fault, repaired(12*minute), string(dial.Refused), "")
-			w.sql["SQL01/PAYROLL"] = w.sql["SQL01/MSSQLSERVER"]
+		story("one that stops its SQL Servers and does not finish its shutdown has an alert", with(healthy(), func(f *fakeCluster) {
+			f.programs(well.scrape, receiver(own{series("hypervigil_guest_in_transition", "cluster", "hv-cl1", "vm", "SQL01", "reason", "shutdown"): is(1)}).scrape)
+			f.sql["SQL01/MSSQLSERVER"] = during(fault, repaired(12*minute), string(dial.Refused), "")
+			f.sql["SQL01/PAYROLL"] = f.sql["SQL01/MSSQLSERVER"]
 		}), repaired(13*minute), restarting(fault+10*minute, repaired(12*minute))),
-		story("a machine that restarts every three minutes has an alert", with(healthy(), func(w *fakeCluster) {
-			w.uptimes = map[string]func(time.Duration) time.Duration{"SQL01": func(t time.Duration) time.Duration { return t % (3 * minute) }}
+		story("a machine that restarts every three minutes has an alert", with(healthy(), func(f *fakeCluster) {
+			f.uptimes = map[string]func(time.Duration) time.Duration{"SQL01": func(t time.Duration) time.Duration { return t % (3 * minute) }}
 		}), 22*minute, restarting(9*minute+10*minute, 0)),
-		story("an instance that was stopped on purpose does not hide its neighbour's silence", with(healthy(), func(w *fakeCluster) {
-			w.sql["SQL01/MSSQLSERVER"] = always(string(dial.Refused))
-			w.sql["SQL01/PAYROLL"] = during(fault, repaired(2*minute), string(dial.TCPTimeout), "")
+		story("an instance that was stopped on purpose does not hide its neighbour's silence", with(healthy(), func(f *fakeCluster) {
+			f.sql["SQL01/MSSQLSERVER"] = always(string(dial.Refused))
+			f.sql["SQL01/PAYROLL"] = during(fault, repaired(2*minute), string(dial.TCPTimeout), "")
 		}), repaired(3*minute), unreachable(fault+minute, repaired(2*minute)), needed("MSSQLSERVER", 2*minute+moment, 0)),
-		story("nor that its neighbour's name is not found", with(healthy(), func(w *fakeCluster) {
-			w.sql["SQL01/MSSQLSERVER"] = always(string(dial.Refused))
-			w.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), string(dial.DNS), "")
+		story("nor that its neighbour's name is not found", with(healthy(), func(f *fakeCluster) {
+			f.sql["SQL01/MSSQLSERVER"] = always(string(dial.Refused))
+			f.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), string(dial.DNS), "")
 		}), repaired(4*minute), blind("availability", "mssql_availability", fault+2*minute, repaired(3*minute), "vm", "SQL01", "sql_instance", "PAYROLL"),
 			needed("MSSQLSERVER", 2*minute+moment, 0)),
-		story("what is acted on for an instance has no second alert", with(healthy(), func(w *fakeCluster) {
-			w.errorSets = map[string]at{"SQL01/PAYROLL": always("system 3")}
-			w.sql["SQL01/PAYROLL"] = during(fault, repaired(2*minute), string(dial.QueryTimeout), "")
+		story("what is acted on for an instance has no second alert", with(healthy(), func(f *fakeCluster) {
+			f.errorSets = map[string]at{"SQL01/PAYROLL": always("system 3")}
+			f.sql["SQL01/PAYROLL"] = during(fault, repaired(2*minute), string(dial.QueryTimeout), "")
 		}), repaired(3*minute)),
 
-		story("a permission that is missing for two minutes blinds a collector", with(healthy(), func(w *fakeCluster) {
-			w.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), string(dial.Permission), "")
+		story("a permission that is missing for two minutes blinds a collector", with(healthy(), func(f *fakeCluster) {
+			f.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), string(dial.Permission), "")
 		}), repaired(4*minute), blind("availability", "mssql_availability", fault+2*minute, repaired(3*minute), "vm", "SQL01", "sql_instance", "PAYROLL")),
-		story("a password that is refused has an alert of its own, and no other", with(healthy(), func(w *fakeCluster) {
-			w.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), string(dial.Auth), "")
+		story("a password that is refused has an alert of its own, and no other", with(healthy(), func(f *fakeCluster) {
+			f.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), string(dial.Auth), "")
 		}), repaired(4*minute), notice("HypervigilCredentialRefused", "critical", fault+90*time.Second, repaired(3*minute), "cluster", "hv-cl1", "vm", "SQL01", "sql_instance", "PAYROLL", "job", "mssql_availability")),
-		story("so has one that a host refuses", with(healthy(), func(w *fakeCluster) {
-			w.hosts["HV3"] = during(fault, repaired(3*minute), string(dial.Auth), "")
+		story("so has one that a host refuses", with(healthy(), func(f *fakeCluster) {
+			f.hosts["HV3"] = during(fault, repaired(3*minute), string(dial.Auth), "")
 		}), repaired(4*minute), notice("HypervigilCredentialRefused", "critical", fault+90*time.Second, repaired(3*minute), "cluster", "hv-cl1", "node", "HV3", "job", "hyperv")),
-		story("a password that was refused once and then taken is nothing", with(healthy(), func(w *fakeCluster) {
-			w.sql["SQL01/PAYROLL"] = during(fault, fault+timing.SQL, string(dial.Auth), "")
+		story("a password that was refused once and then taken is nothing", with(healthy(), func(f *fakeCluster) {
+			f.sql["SQL01/PAYROLL"] = during(fault, fault+timing.SQL, string(dial.Auth), "")
 		}), repaired(2*minute)),
-		story("a certificate that is refused has an alert of its own, and no other", with(healthy(), func(w *fakeCluster) {
-			w.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), string(dial.TLS), "")
-			w.expiry = map[string]at{"SQL01/PAYROLL": always("1")} // it has expired
+		story("a certificate that is refused has an alert of its own, and no other", with(healthy(), func(f *fakeCluster) {
+			f.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), string(dial.TLS), "")
+			f.expiry = map[string]at{"SQL01/PAYROLL": always("1")} // it has expired
 		}), repaired(4*minute), notice("HypervigilCertificateRefused", "critical", fault+90*time.Second, repaired(3*minute), "cluster", "hv-cl1", "vm", "SQL01", "sql_instance", "PAYROLL", "job", "mssql_availability")),
-		story("an address that leads to another machine has its own alert", with(healthy(), func(w *fakeCluster) {
-			w.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), string(dial.WrongMachine), "")
+		story("an address that leads to another machine has its own alert", with(healthy(), func(f *fakeCluster) {
+			f.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), string(dial.WrongMachine), "")
 		}), repaired(4*minute), notice("HypervigilWrongMachine", "critical", fault+90*time.Second, repaired(3*minute), "cluster", "hv-cl1", "vm", "SQL01", "sql_instance", "PAYROLL", "job", "mssql_availability")),
 		story("a certificate has an alert from 14 days before its end, until it is replaced", ends(7*minute), repaired(8*minute), ending...),
 		story("a certificate that is replaced soon is not", ends(5*minute-timing.TellEvaluation), repaired(8*minute)),
-		story("a provider that hangs on one host blinds its collector", with(healthy(), func(w *fakeCluster) {
-			w.hosts["HV3"] = during(fault, repaired(3*minute), string(dial.ProviderHung), "")
+		story("a provider that hangs on one host blinds its collector", with(healthy(), func(f *fakeCluster) {
+			f.hosts["HV3"] = during(fault, repaired(3*minute), string(dial.ProviderHung), "")
 		}), repaired(4*minute), blind("vms", "hyperv", fault+2*minute, repaired(3*minute), "node", "HV3")),
-		story("a host that is silent is down, not unseen", with(healthy(), func(w *fakeCluster) {
-			w.hosts["HV3"] = during(fault, repaired(3*minute), string(dial.TCPTimeout), "")
-			w.nodes["HV3"] = during(fault, repaired(3*minute), "down", "up")
+		story("a host that is silent is down, not unseen", with(healthy(), func(f *fakeCluster) {
+			f.hosts["HV3"] = during(fault, repaired(3*minute), string(dial.TCPTimeout), "")
+			f.nodes["HV3"] = during(fault, repaired(3*minute), "down", "up")
 		}), repaired(4*minute)),
 
-		story("a host that is silent while the cluster counts it is unseen", with(healthy(), func(w *fakeCluster) {
-			w.hosts["HV3"] = during(fault, repaired(3*minute), string(dial.TCPTimeout), "")
+		story("a host that is silent while the cluster counts it is unseen", with(healthy(), func(f *fakeCluster) {
+			f.hosts["HV3"] = during(fault, repaired(3*minute), string(dial.TCPTimeout), "")
 		}), repaired(4*minute), blind("vms", "hyperv", fault+2*minute, repaired(3*minute), "node", "HV3")),
-		story("every scrape of a target is lost", with(healthy(), func(w *fakeCluster) {
-			w.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), lost, "")
+		story("every scrape of a target is lost", with(healthy(), func(f *fakeCluster) {
+			f.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), lost, "")
 		}), repaired(4*minute), unanswered("job", "mssql_availability", "cluster", "hv-cl1", "vm", "SQL01", "sql_instance", "PAYROLL")),
-		story("every scrape of the cluster's view is lost", with(healthy(), func(w *fakeCluster) {
-			w.cluster = during(fault, repaired(3*minute), lost, "")
+		story("every scrape of the cluster's view is lost", with(healthy(), func(f *fakeCluster) {
+			f.cluster = during(fault, repaired(3*minute), lost, "")
 		}), repaired(4*minute), unanswered("job", "wsfc", "cluster", "hv-cl1")),
-		story("the lost scrapes are of jobs that are not named as a module", with(healthy(), func(w *fakeCluster) {
+		story("the lost scrapes are of jobs that are not named as a module", with(healthy(), func(f *fakeCluster) {
 			instance := []string{"cluster", "hv-cl1", "vm", "SQL02", "sql_instance", "MSSQLSERVER"}
-			w.asked = []target{
+			f.asked = []target{
 				{"sql", "hv-cl1/SQL02/MSSQLSERVER", instance, timing.SQL, nil, losing},
 				{"hosts", "hv-cl1/HV3", []string{"cluster", "hv-cl1", "node", "HV3"}, timing.Host, nil, losing},
 			}
 		}), repaired(4*minute), unanswered("job", "sql", "cluster", "hv-cl1", "vm", "SQL02", "sql_instance", "MSSQLSERVER"),
 			unanswered("job", "hosts", "cluster", "hv-cl1", "node", "HV3")),
-		story("targets of other exporters are lost, whatever their jobs, instances and clusters are called", with(healthy(), func(w *fakeCluster) {
+		story("targets of other exporters are lost, whatever their jobs, instances and clusters are called", with(healthy(), func(f *fakeCluster) {
 			for _, of := range [][3]string{
 				{"node", "hv1.corp.example:9100", "hv-cl1"},
 				{"node", "HV1", "hv-cl1"},
@@ -426,16 +426,16 @@ func noticeScenarios(timing Timing) []scenario {
 				{"application", "10.0.0.1:8080", "k8s"},
 				{"application", "app.corp.example", "k8s"},
 			} {
-				w.asked = append(w.asked, target{of[0], of[1], []string{"cluster", of[2]}, timing.Self, nil, func(time.Duration) scrape { return nil }})
+				f.asked = append(f.asked, target{of[0], of[1], []string{"cluster", of[2]}, timing.Self, nil, func(time.Duration) scrape { return nil }})
 			}
 		}), repaired(3*minute)),
 		story("Prometheus asks for a module that the exporter does not have", refusing(rising(6*minute)), repaired(8*minute),
 			notice("HypervigilProbesLost", "warning", fault+5*minute, risingUntil(6*minute)-3*minute, "instance", exporterAt).inRange()),
 		story("it is requested by hand", refusing(risen(3)), repaired(8*minute)),
-		story("the exporter is gone, and with it every answer about its targets", with(healthy(), func(w *fakeCluster) {
-			w.programs(gone(well, fault, repaired(5*minute)), receiver(nil).scrape)
-			for name := range w.sql {
-				w.sql[name] = during(fault, repaired(5*minute), lost, "")
+		story("the exporter is gone, and with it every answer about its targets", with(healthy(), func(f *fakeCluster) {
+			f.programs(gone(well, fault, repaired(5*minute)), receiver(nil).scrape)
+			for name := range f.sql {
+				f.sql[name] = during(fault, repaired(5*minute), lost, "")
 			}
 		}), repaired(5*minute), notice("HypervigilExporterDown", "critical", fault+minute, repaired(5*minute), "job", exporterJob, "instance", exporterAt)),
 
@@ -467,25 +467,25 @@ func noticeScenarios(timing Timing) []scenario {
 		story("it is repaired by then: there is none", crashed(20*minute, own{
 			attended("MSSQLSERVER"): between(fault, repaired(33*minute), fault.Seconds(), math.NaN()),
 		}), repaired(33*minute)),
-		story("an operator stopped it in a pause: SQLServerStopped is enough", with(crashed(4*minute, own{"hypervigil_pauses{}": is(1)}), func(w *fakeCluster) {
-			w.asked = []target{storyTarget("guest", timing.Guest, stoppedCleanly(fault, repaired(4*minute)))}
+		story("an operator stopped it in a pause: SQLServerStopped is enough", with(crashed(4*minute, own{"hypervigil_pauses{}": is(1)}), func(f *fakeCluster) {
+			f.asked = []target{storyTarget("guest", timing.Guest, stoppedCleanly(fault, repaired(4*minute)))}
 		}), repaired(4*minute)),
-		story("its start failed with exit code 0, which pages", with(crashed(4*minute, nil), func(w *fakeCluster) {
-			w.asked = []target{storyTarget("guest", timing.Guest, stoppedBecause("failed", fault, repaired(4*minute)))}
+		story("its start failed with exit code 0, which pages", with(crashed(4*minute, nil), func(f *fakeCluster) {
+			f.asked = []target{storyTarget("guest", timing.Guest, stoppedBecause("failed", fault, repaired(4*minute)))}
 		}), repaired(4*minute), needed("MSSQLSERVER", fault+2*minute+moment, repaired(4*minute))),
-		story("so does a stop of which nothing is known", with(crashed(4*minute, nil), func(w *fakeCluster) {
-			w.asked = []target{storyTarget("guest", timing.Guest, stoppedBecause("unknown", fault, repaired(4*minute)))}
+		story("so does a stop of which nothing is known", with(crashed(4*minute, nil), func(f *fakeCluster) {
+			f.asked = []target{storyTarget("guest", timing.Guest, stoppedBecause("unknown", fault, repaired(4*minute)))}
 		}), repaired(4*minute), needed("MSSQLSERVER", fault+2*minute+moment, repaired(4*minute))),
-		story("scrapes that are lost for less than two minutes have no alert", with(healthy(), func(w *fakeCluster) {
-			w.sql["SQL01/PAYROLL"] = during(fault, repaired(2*minute-timing.TellEvaluation), lost, "")
+		story("scrapes that are lost for less than two minutes have no alert", with(healthy(), func(f *fakeCluster) {
+			f.sql["SQL01/PAYROLL"] = during(fault, repaired(2*minute-timing.TellEvaluation), lost, "")
 		}), repaired(3*minute)),
 
-		story("no node reports its view", with(healthy(), func(w *fakeCluster) {
-			w.cluster = during(fault, repaired(90*time.Second), string(dial.TCPTimeout), "")
+		story("no node reports its view", with(healthy(), func(f *fakeCluster) {
+			f.cluster = during(fault, repaired(90*time.Second), string(dial.TCPTimeout), "")
 		}), repaired(2*minute), notice("HypervigilClusterBlind", "critical", fault+minute, repaired(90*time.Second), "cluster", "hv-cl1")),
 
-		story("the nodes are silent for less than a minute", with(healthy(), func(w *fakeCluster) {
-			w.cluster = during(fault, repaired(minute-moment), string(dial.TCPTimeout), "")
+		story("the nodes are silent for less than a minute", with(healthy(), func(f *fakeCluster) {
+			f.cluster = during(fault, repaired(minute-moment), string(dial.TCPTimeout), "")
 		}), repaired(2*minute)),
 
 		story("service discovery has no SQL Server any more, and then has them again", undiscovered(3*minute), repaired(4*minute),
@@ -498,13 +498,13 @@ func noticeScenarios(timing Timing) []scenario {
 			notice("HypervigilExporterDown", "critical", fault+minute, repaired(2*minute), "job", exporterJob, "instance", exporterAt)),
 		story("the exporter is restarted", quiet().programs(gone(well, fault, repaired(minute-moment)), receiver(nil).scrape), repaired(3*minute)),
 		story("the receiver is restarted", quiet().programs(well.scrape, gone(receiver(nil), fault, repaired(minute-moment))), repaired(3*minute)),
-		story("the exporter is no target", with(quiet(), func(w *fakeCluster) {
-			w.own = map[string]func(time.Duration) scrape{receiverJob + " " + receiverAt: receiver(nil).scrape}
+		story("the exporter is no target", with(quiet(), func(f *fakeCluster) {
+			f.own = map[string]func(time.Duration) scrape{receiverJob + " " + receiverAt: receiver(nil).scrape}
 		}), 2*minute, notice("HypervigilExporterDown", "critical", minute, 0, "job", exporterJob)),
 		story("the receiver cannot be scraped", quiet().programs(well.scrape, gone(receiver(nil), fault, repaired(2*minute))), repaired(3*minute),
 			notice("HypervigilReceiverDown", "critical", fault+minute, repaired(2*minute), "job", receiverJob, "instance", receiverAt)),
-		story("the receiver is no target", with(quiet(), func(w *fakeCluster) {
-			w.own = map[string]func(time.Duration) scrape{exporterJob + " " + exporterAt: well.scrape}
+		story("the receiver is no target", with(quiet(), func(f *fakeCluster) {
+			f.own = map[string]func(time.Duration) scrape{exporterJob + " " + exporterAt: well.scrape}
 		}), 2*minute, notice("HypervigilReceiverDown", "critical", minute, 0, "job", receiverJob)),
 
 		story("a receiver that stands by is down", several(gone(own{leads: is(0)}, fault, repaired(2*minute)), own{leads: is(1)}.scrape), repaired(3*minute),
@@ -645,9 +645,9 @@ func ledgerNotWritten(from, until time.Duration) alert {
 	return notice("HypervigilLedgerNotWritten", "critical", from, until, "instance", receiverAt).inRange()
 }
 
-func with(w *fakeCluster, change func(w *fakeCluster)) *fakeCluster {
-	change(w)
-	return w
+func with(f *fakeCluster, change func(f *fakeCluster)) *fakeCluster {
+	change(f)
+	return f
 }
 
 // TestNotices evaluates at the interval of the group of these alerts. It includes the recovery alerts, because some notices are silent

@@ -26,11 +26,11 @@ var besideServices = []string{
 
 // serves adds a service. state is its state, "silent" for a guest that does not answer, or lost. "stopped" is deliberate, unless
 // another cause follows. check is nil if it has none.
-func (w *fakeCluster) serves(vm, name string, state, check at) *fakeCluster {
+func (f *fakeCluster) serves(vm, name string, state, check at) *fakeCluster {
 	of := []string{"cluster", "hv-cl1", "vm", vm}
 	labels := slices.Clip(append(slices.Clone(of), "service", name))
 	agentOf := map[string]string{"SQLSERVERAGENT": "MSSQLSERVER"}[name]
-	w.asked = append(w.asked, target{"service_state", "hv-cl1/" + vm, of, ServiceInterval, nil, func(t time.Duration) scrape {
+	f.asked = append(f.asked, target{"service_state", "hv-cl1/" + vm, of, ServiceInterval, nil, func(t time.Duration) scrape {
 		s := scrape{series("hyperv_guest_windows_service_info", append(labels, "agent_of", agentOf)...): 1}
 		switch state(t) {
 		case lost:
@@ -47,7 +47,7 @@ func (w *fakeCluster) serves(vm, name string, state, check at) *fakeCluster {
 		return s
 	}})
 	if check != nil {
-		w.asked = append(w.asked, target{"service_check", "hv-cl1/" + vm, of, ServiceInterval, nil, func(t time.Duration) scrape {
+		f.asked = append(f.asked, target{"service_check", "hv-cl1/" + vm, of, ServiceInterval, nil, func(t time.Duration) scrape {
 			if check(t) == lost {
 				return nil
 			}
@@ -56,7 +56,7 @@ func (w *fakeCluster) serves(vm, name string, state, check at) *fakeCluster {
 			return s
 		}})
 	}
-	return w
+	return f
 }
 
 // serviceScenarios are the stories of a web server in WEB01, which has no SQL Server, and of the Agent in SQL02. They are evaluated as
@@ -112,25 +112,25 @@ func serviceScenarios() []scenario {
 	sqlPage := func(from time.Duration) alert {
 		return notice("SQLServerUnreachable", "critical", from, over, "cluster", "hv-cl1", "vm", "SQL02", "sql_instance", "MSSQLSERVER")
 	}
-	sqlFails := func(w *fakeCluster, why dial.Reason) *fakeCluster {
-		w.sql["SQL02/MSSQLSERVER"] = during(fault, over, string(why), "")
-		return w
+	sqlFails := func(f *fakeCluster, why dial.Reason) *fakeCluster {
+		f.sql["SQL02/MSSQLSERVER"] = during(fault, over, string(why), "")
+		return f
 	}
 	// foreign is an alert of the site's own rules. It has a fault of SQL Server's, which must not count as one. It is pending from the
 	// fault on.
-	foreign := func(w *fakeCluster, fires, until time.Duration) *fakeCluster {
+	foreign := func(f *fakeCluster, fires, until time.Duration) *fakeCluster {
 		labels := append(slices.Clone(web), "alertname", "ShopIsDown", "hypervigil", "act", "fault", "service")
-		w.asked = append(w.asked, target{"rules", "site", nil, step, nil, own{
+		f.asked = append(f.asked, target{"rules", "site", nil, step, nil, own{
 			series("ALERTS", append(slices.Clone(labels), "alertstate", "firing")...): exists(fires, until, 1),
 			series("ALERTS_FOR_STATE", labels...):                                     exists(fault, until, fault.Seconds()),
 		}.scrape})
-		return w
+		return f
 	}
 	// onHV1 has the host and the cluster report WEB01.
-	onHV1 := func(w *fakeCluster, vm, node, group at) *fakeCluster {
-		w.hosts, w.vms, w.cluster = map[string]at{"HV1": always("")}, map[string]at{"HV1/WEB01": vm}, always("")
-		w.nodes, w.owners, w.groups = map[string]at{"HV1": node}, map[string]at{"WEB01": always("HV1")}, map[string]at{"WEB01": group}
-		return w
+	onHV1 := func(f *fakeCluster, vm, node, group at) *fakeCluster {
+		f.hosts, f.vms, f.cluster = map[string]at{"HV1": always("")}, map[string]at{"HV1/WEB01": vm}, always("")
+		f.nodes, f.owners, f.groups = map[string]at{"HV1": node}, map[string]at{"WEB01": always("HV1")}, map[string]at{"WEB01": group}
+		return f
 	}
 	well, up, online := always("running ok"), always("up"), always("online")
 	ignored := func(until time.Duration) own {
@@ -141,21 +141,21 @@ func serviceScenarios() []scenario {
 	unknown := notice("HypervigilServiceUnknown", "critical", fault+3*time.Minute, over+165*time.Second, "instance", receiverAt).inRange()
 	updates := own{series("hypervigil_guest_in_transition", "cluster", "hv-cl1", "vm", "WEB01", "reason", "servicing"): is(1)}
 	// sqlStopped has an operator stop the SQL Server of SQL02 for good.
-	sqlStopped := func(w *fakeCluster) *fakeCluster {
-		w.sql["SQL02/MSSQLSERVER"] = during(fault, time.Hour, string(dial.Refused), "")
+	sqlStopped := func(f *fakeCluster) *fakeCluster {
+		f.sql["SQL02/MSSQLSERVER"] = during(fault, time.Hour, string(dial.Refused), "")
 		of := []string{"cluster", "hv-cl1", "vm", "SQL02", "sql_instance", "MSSQLSERVER", "service", "MSSQLSERVER"}
 		engine := slices.Clip(append(slices.Clone(of), "role", "engine"))
-		w.asked = append(w.asked, target{"guest", "hv-cl1/SQL02", nil, step, nil, own{
+		f.asked = append(f.asked, target{"guest", "hv-cl1/SQL02", nil, step, nil, own{
 			series("hyperv_guest_service_state", append(engine, "state", "stopped")...):         between(fault, time.Hour, 1, 0),
 			series("hyperv_guest_service_start_mode", append(engine, "mode", "auto")...):        is(1),
 			series("hyperv_guest_service_stop_cause", append(engine, "cause", "deliberate")...): exists(fault, time.Hour, 1),
 			series("hyperv_guest_service_exit_code", engine...):                                 is(0),
 		}.scrape})
-		return w
+		return f
 	}
 	all := []scenario{
 		{name: "a healthy service", cluster: site(nil).serves("WEB01", "W3SVC", running, ok)},
-		{name: "a site without any SQL Server", cluster: with(site(nil), func(w *fakeCluster) { w.sql = nil }).serves("WEB01", "W3SVC", running, ok)},
+		{name: "a site without any SQL Server", cluster: with(site(nil), func(f *fakeCluster) { f.sql = nil }).serves("WEB01", "W3SVC", running, ok)},
 		{
 			name:    "a crash that is repaired pages nobody",
 			cluster: site(nil).serves("WEB01", "W3SVC", state("crashed", soon), nil),
@@ -225,7 +225,7 @@ func serviceScenarios() []scenario {
 		},
 		{
 			name: "a service that Windows has not started yet",
-			cluster: with(onHV1(site(nil), well, up, online), func(w *fakeCluster) { w.restarts("WEB01", fault) }).
+			cluster: with(onHV1(site(nil), well, up, online), func(f *fakeCluster) { f.restarts("WEB01", fault) }).
 				serves("WEB01", "W3SVC", state("stopped", over), check("timeout", over)),
 		},
 		{
@@ -296,7 +296,7 @@ func serviceScenarios() []scenario {
 		},
 		{
 			name: "another host explains no VM that has failed",
-			cluster: with(onHV1(site(nil), well, up, during(fault, over, "failed", "online")), func(w *fakeCluster) { w.nodes["HV2"] = always("down") }).
+			cluster: with(onHV1(site(nil), well, up, during(fault, over, "failed", "online")), func(f *fakeCluster) { f.nodes["HV2"] = always("down") }).
 				serves("WEB01", "W3SVC", state("silent", over), nil),
 			fires: []alert{notice("ClusterNodeDown", "warning", 2*time.Minute, 0, "cluster", "hv-cl1", "node", "HV2"), page("2", broken, over)},
 		},

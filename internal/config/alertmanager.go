@@ -202,14 +202,14 @@ func (a *Alertmanager) Client() (promconfig.HTTPClientConfig, error) {
 }
 
 // alertmanagers checks that a client can be created for each Alertmanager.
-func (k *checker) alertmanagers() {
-	for _, a := range k.config.Receiver.Alertmanagers {
-		c, err := a.Client()
+func (c *checker) alertmanagers() {
+	for _, a := range c.config.Receiver.Alertmanagers {
+		client, err := a.Client()
 		if err == nil {
-			_, err = promconfig.NewRoundTripperFromConfigWithContext(context.Background(), c, "alertmanager")
+			_, err = promconfig.NewRoundTripperFromConfigWithContext(context.Background(), client, "alertmanager")
 		}
 		if err != nil {
-			k.errs = append(k.errs, fmt.Errorf("receiver.alertmanagers: %w", err))
+			c.errs = append(c.errs, fmt.Errorf("receiver.alertmanagers: %w", err))
 		}
 	}
 }

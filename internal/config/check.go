@@ -83,19 +83,19 @@ func (c *Config) ReceiverCredentials() Uses {
 }
 
 // approvers reads the approvers' tokens. Each must be unique, because a shared token identifies nobody.
-func (k *checker) approvers() {
+func (c *checker) approvers() {
 	holders := map[string]string{}
-	if s, err := k.config.Receiver.Webhook.Token(); err == nil && !s.IsEmpty() {
+	if s, err := c.config.Receiver.Webhook.Token(); err == nil && !s.IsEmpty() {
 		holders[s.Reveal()] = "webhook"
 	}
-	for _, a := range k.config.Receiver.Approvers {
+	for _, a := range c.config.Receiver.Approvers {
 		s, err := a.Token()
 		switch holder, taken := holders[s.Reveal()]; {
 		case err != nil:
-			k.errs = append(k.errs, err)
+			c.errs = append(c.errs, err)
 		case s.IsEmpty():
 		case taken:
-			k.errs = append(k.errs, fmt.Errorf("approver %q has the same token as %s; use a different token for each", a.Name, holder))
+			c.errs = append(c.errs, fmt.Errorf("approver %q has the same token as %s; use a different token for each", a.Name, holder))
 		default:
 			holders[s.Reveal()] = fmt.Sprintf("approver %q", a.Name)
 		}
@@ -109,22 +109,22 @@ type checker struct {
 }
 
 // authorities reads the CA files of all monitored systems.
-func (k *checker) authorities() {
-	for _, cl := range k.config.Clusters {
-		k.authority(cl.TLS.CAFile)
+func (c *checker) authorities() {
+	for _, cl := range c.config.Clusters {
+		c.authority(cl.TLS.CAFile)
 		for _, vm := range cl.VirtualMachines {
 			for _, s := range vm.SQLServers {
 				if s.TLS != nil {
-					k.authority(s.TLS.CAFile)
+					c.authority(s.TLS.CAFile)
 				}
 			}
 		}
 	}
 }
 
-func (k *checker) authority(file string) {
+func (c *checker) authority(file string) {
 	if _, err := pool(file); err != nil {
-		k.errs = append(k.errs, err)
+		c.errs = append(c.errs, err)
 	}
 }
 

@@ -124,15 +124,15 @@ func (v *validator) etcd(e *Etcd) {
 }
 
 // etcd reads the files that the section names.
-func (k *checker) etcd() {
-	e := k.config.Receiver.Ledger.Etcd
+func (c *checker) etcd() {
+	e := c.config.Receiver.Ledger.Etcd
 	if e == nil {
 		return
 	}
 	if _, err := e.TLS(); err != nil {
-		k.errs = append(k.errs, fmt.Errorf("receiver.ledger.etcd: %w", err))
+		c.errs = append(c.errs, fmt.Errorf("receiver.ledger.etcd: %w", err))
 	}
 	if _, err := e.Password(); err != nil {
-		k.errs = append(k.errs, err)
+		c.errs = append(c.errs, err)
 	}
 }

@@ -82,16 +82,16 @@ func (v *validator) heartbeat(h Heartbeat) {
 }
 
 // heartbeat reads and checks both URLs.
-func (k *checker) heartbeat() {
-	h := &k.config.Receiver.Heartbeat
+func (c *checker) heartbeat() {
+	h := &c.config.Receiver.Heartbeat
 	beat, err := h.URL()
 	alarm, alarmErr := h.AlarmURL()
 	if err := errors.Join(err, alarmErr); err != nil {
-		k.errs = append(k.errs, err)
+		c.errs = append(c.errs, err)
 		return
 	}
 	if !alarm.IsEmpty() && alarm.Reveal() == beat.Reveal() {
-		k.errs = append(k.errs, errors.New("receiver.heartbeat: the alarm URL is the same as the heartbeat URL, which reports that the receiver works; "+
+		c.errs = append(c.errs, errors.New("receiver.heartbeat: the alarm URL is the same as the heartbeat URL, which reports that the receiver works; "+
 			"use the URL with which the service reports a failure, such as …/fail"))
 	}
 }

@@ -24,11 +24,11 @@ const listenTimeout = 300 * time.Millisecond
 const maxEvents = 2000
 
 // listen keeps the connections for the health reports of a VM's instances open.
-func (m *vmClients) listen(ctx context.Context) {
+func (vc *vmClients) listen(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, listenTimeout)
 	defer cancel()
 	var work sync.WaitGroup
-	for _, s := range m.streams {
+	for _, s := range vc.streams {
 		work.Go(func() { s.Health(ctx) })
 	}
 	work.Wait()
@@ -39,9 +39,9 @@ const notAsked = "it did not answer when the fault was confirmed"
 
 // CaptureDiagnostics reads the diagnostics that a rung is about to destroy, all at the same time, and returns what arrived by the end of
 // ctx. It asks SQL Server only if the query has FieldLogin, and the guest only with FieldGuest. A query without parts asks both.
-func (s *Gateway) CaptureDiagnostics(ctx context.Context, a evidence.Query) evidence.Bundle {
+func (g *Gateway) CaptureDiagnostics(ctx context.Context, a evidence.Query) evidence.Bundle {
 	b := evidence.Bundle{Started: time.Now(), VM: a.VM, Instances: map[string]evidence.InstanceDiagnostics{}}
-	p, m, ok := s.find(a.VM)
+	p, m, ok := g.find(a.VM)
 	if !ok { // a reload removed it from the inventory
 		b.Finished = b.Started
 		return b
@@ -76,17 +76,17 @@ func (s *Gateway) CaptureDiagnostics(ctx context.Context, a evidence.Query) evid
 }
 
 // keepEvents reads the guest's events about the given services.
-func (m *vmClients) keepEvents(ctx context.Context, work *sync.WaitGroup, a evidence.Query, services []string, b *evidence.Bundle) {
+func (vc *vmClients) keepEvents(ctx context.Context, work *sync.WaitGroup, a evidence.Query, services []string, b *evidence.Bundle) {
 	work.Go(func() {
 		b.GuestEvents = eventsOf(services, func(name string) evidence.Reading[[]wmi.Event] {
-			return inGuest(ctx, m.reader, func(g *wmi.Guest, ctx context.Context) ([]wmi.Event, error) {
+			return inGuest(ctx, vc.reader, func(g *wmi.Guest, ctx context.Context) ([]wmi.Event, error) {
 				return g.ServiceEvents(ctx, a.EventsSince, name)
 			})
 		})
 	})
 	work.Go(func() {
 		b.ServerEvents = eventsOf(services, func(name string) evidence.Reading[[]wmi.Event] {
-			return inGuest(ctx, m.reader, func(g *wmi.Guest, ctx context.Context) ([]wmi.Event, error) {
+			return inGuest(ctx, vc.reader, func(g *wmi.Guest, ctx context.Context) ([]wmi.Event, error) {
 				// SQL Server uses its service's name as the source.
 				return g.Events(ctx, wmi.EventQuery{Log: "Application", Source: name, Since: a.EventsSince, Limit: maxEvents})
 			})
@@ -95,8 +95,8 @@ func (m *vmClients) keepEvents(ctx context.Context, work *sync.WaitGroup, a evid
 }
 
 // keepHost reads the diagnostics of the owner.
-func (p *clusterClients) keepHost(ctx context.Context, work *sync.WaitGroup, a evidence.Query, m *vmClients, b *evidence.Bundle) {
-	h, ok := p.hosts[a.Owner]
+func (c *clusterClients) keepHost(ctx context.Context, work *sync.WaitGroup, a evidence.Query, vc *vmClients, b *evidence.Bundle) {
+	h, ok := c.hosts[a.Owner]
 	if !ok {
 		now, detail := time.Now(), fmt.Sprintf("node %q is not in the inventory", a.Owner)
 		b.Host = unread[wmi.VirtualMachine](now, dial.Other, detail)
@@ -104,7 +104,7 @@ func (p *clusterClients) keepHost(ctx context.Context, work *sync.WaitGroup, a e
 		b.ClusterEvents = unread[[]wmi.Event](now, dial.Other, detail)
 		return
 	}
-	which := p.known(m, a.VMID)
+	which := c.known(vc, a.VMID)
 	work.Go(func() {
 		b.Host = reading(ctx, func(ctx context.Context) (wmi.VirtualMachine, error) { return h.VirtualMachine(ctx, which) })
 	})
@@ -152,17 +152,17 @@ func unasked(at time.Time) evidence.InstanceDiagnostics {
 }
 
 // activity queries one instance.
-func (m *vmClients) activity(ctx context.Context, instance string) evidence.InstanceDiagnostics {
+func (vc *vmClients) activity(ctx context.Context, instance string) evidence.InstanceDiagnostics {
 	ctx, cancel := context.WithTimeout(ctx, activityTimeout)
 	defer cancel()
 	at := time.Now()
-	v, failures := m.servers[instance].Activity(ctx)
+	v, failures := vc.servers[instance].Activity(ctx)
 	return activityOf(at, v, failures)
 }
 
 // lastReport is the newest health report of an instance, however old.
-func (m *vmClients) lastReport(instance string) evidence.Reading[[]evidence.Component] {
-	last := m.streams[instance].Last()
+func (vc *vmClients) lastReport(instance string) evidence.Reading[[]evidence.Component] {
+	last := vc.streams[instance].Last()
 	if last.Received.IsZero() {
 		return unread[[]evidence.Component](time.Now(), dial.Other, "no health report has arrived yet (sp_server_diagnostics)")
 	}

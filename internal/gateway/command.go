@@ -20,21 +20,21 @@ const (
 
 // Do sends one command once, unless notAfter has passed before it could be sent, and returns the result. It is the last
 // check: a VM on the never-touch list, or one that runs a part of Hypervigil, is refused here whatever was decided.
-func (s *Gateway) Do(ctx context.Context, c remedy.Command, notAfter time.Time) remedy.Result {
+func (g *Gateway) Do(ctx context.Context, c remedy.Command, notAfter time.Time) remedy.Result {
 	r := remedy.Result{StartedAt: time.Now()}
 	refuse := func(failure, format string, args ...any) remedy.Result {
 		r.Failure, r.Detail, r.EndedAt = failure, fmt.Sprintf(format, args...), time.Now()
 		return r
 	}
-	p, m, ok := s.find(c.VM)
+	p, m, ok := g.find(c.VM)
 	if !ok {
 		return refuse(failInventory, "%s is not in the inventory", c.VM)
 	}
-	if s.config.NeverTouch(c.VM.Cluster, m.config, c.VMID, c.Group) {
+	if g.config.NeverTouch(c.VM.Cluster, m.config, c.VMID, c.Group) {
 		return refuse(failNeverTouch, "%s is on the never-touch list (receiver.never_touch)", c.VM)
 	}
 	self := p.owns.newest(m.config.Name).Value
-	self.IDs = s.ids
+	self.IDs = g.ids
 	if what, is := self.Runs(evidence.Binding{VMID: c.VMID}); is {
 		return refuse(failNeverTouch, "%s runs in %s", what, c.VM)
 	}

@@ -12,26 +12,26 @@ import (
 //
 // Healthy VMs share the counters of their host for a sample interval. They share its map of disks for minutes, unless a disk was opened or
 // closed. A guest that may be dead gets counters that were asked for now, and a map from after the first suspicion.
-func (s *Gateway) disks(ctx context.Context, p *clusterClients, m *vmClients, a evidence.Query) evidence.Reading[wmi.DiskIO] {
+func (g *Gateway) disks(ctx context.Context, p *clusterClients, vc *vmClients, a evidence.Query) evidence.Reading[wmi.DiskIO] {
 	now, h := time.Now(), p.survey.hosts[a.Owner]
 	if h == nil || a.VMID == "" {
 		return onHost(ctx, p.hosts[a.Owner], a.VMID, (*wmi.Host).DiskIO) // says which is missing
 	}
-	forCounters := source[wmi.DiskCounters]{gateway: s, read: h.readCounters}
-	forMap := source[wmi.DiskMap]{gateway: s, read: h.client.DiskMap}
+	forCounters := source[wmi.DiskCounters]{gateway: g, read: h.readCounters}
+	forMap := source[wmi.DiskMap]{gateway: g, read: h.client.DiskMap}
 	var counters evidence.Reading[wmi.DiskCounters]
 	var disks evidence.Reading[wmi.DiskMap]
 	if a.Includes(evidence.FieldGuest) {
-		m.survey.suspected.set(time.Time{})
-		if counters = h.counters.recent(ctx, forCounters, s.config.Receiver.SampleInterval, time.Time{}); counters.Known() {
+		vc.survey.suspected.set(time.Time{})
+		if counters = h.counters.recent(ctx, forCounters, g.config.Receiver.SampleInterval, time.Time{}); counters.Known() {
 			disks = h.diskMap.recent(ctx, forMap, settingsAge, p.survey.forState(&h.disksChanged))
 		}
 	} else {
-		if m.survey.suspected.get().IsZero() {
-			m.survey.suspected.set(now)
+		if vc.survey.suspected.get().IsZero() {
+			vc.survey.suspected.set(now)
 		}
 		if counters = h.counters.after(ctx, forCounters, now); counters.Known() {
-			disks = h.diskMap.after(ctx, forMap, latest(now.Add(-settingsAge), latest(m.survey.suspected.get(), h.disksChanged.get())))
+			disks = h.diskMap.after(ctx, forMap, latest(now.Add(-settingsAge), latest(vc.survey.suspected.get(), h.disksChanged.get())))
 		}
 	}
 	r := both(counters, disks, func(c wmi.DiskCounters, d wmi.DiskMap) (wmi.DiskIO, error) { return d.IO(c, a.VMID) })

@@ -105,10 +105,10 @@ type vmClients struct {
 }
 
 // Clients makes further clients, with the same accounts.
-func (s *Gateway) Clients() *clients.Set { return s.clients }
+func (g *Gateway) Clients() *clients.Set { return g.clients }
 
 // StaleNames lists the hosts that are reached by their last known addresses because the name server fails.
-func (s *Gateway) StaleNames() []string { return s.clients.StaleNames() }
+func (g *Gateway) StaleNames() []string { return g.clients.StaleNames() }
 
 // New makes the clients; it connects to nothing.
 func New(o Options) (*Gateway, error) {
@@ -127,35 +127,35 @@ func New(o Options) (*Gateway, error) {
 	return s, nil
 }
 
-func (s *Gateway) open(o Options) (err error) {
-	s.alertmanagers, err = alertmanager.New(alertmanager.Options{
+func (g *Gateway) open(o Options) (err error) {
+	g.alertmanagers, err = alertmanager.New(alertmanager.Options{
 		Alertmanagers: o.Config.Receiver.Alertmanagers, Logger: o.Logger,
-		Names: s.clients.Names(),
+		Names: g.clients.Names(),
 	})
 	if err != nil {
 		return err
 	}
-	s.closers = append(s.closers, func() error { s.alertmanagers.Close(); return nil })
+	g.closers = append(g.closers, func() error { g.alertmanagers.Close(); return nil })
 	for _, cl := range o.Config.Clusters {
-		p, err := s.openCluster(cl)
+		p, err := g.openCluster(cl)
 		if err != nil {
 			return fmt.Errorf("cluster %s: %w", cl.Name, err)
 		}
-		s.clusters[cl.Name] = p
+		g.clusters[cl.Name] = p
 	}
 	return nil
 }
 
-func (s *Gateway) openCluster(cl *config.Cluster) (*clusterClients, error) {
-	reader, err := s.clients.WinRM(cl, cl.Reader)
+func (g *Gateway) openCluster(cl *config.Cluster) (*clusterClients, error) {
+	reader, err := g.clients.WinRM(cl, cl.Reader)
 	if err != nil {
 		return nil, err
 	}
-	operator, err := s.clients.WinRM(cl, cl.Operator)
+	operator, err := g.clients.WinRM(cl, cl.Operator)
 	if err != nil {
 		return nil, err
 	}
-	guestOperator, err := s.clients.WinRM(cl, cl.GuestOperator)
+	guestOperator, err := g.clients.WinRM(cl, cl.GuestOperator)
 	if err != nil {
 		return nil, err
 	}
@@ -166,10 +166,10 @@ func (s *Gateway) openCluster(cl *config.Cluster) (*clusterClients, error) {
 	}
 	for _, n := range cl.Nodes {
 		m := clients.Machine{Name: n.Name, Computer: n.Name, Addresses: n.Addresses, SPN: n.SPN}
-		if p.hosts[n.Name], err = open(s, reader, m, wmi.NewHost); err != nil {
+		if p.hosts[n.Name], err = open(g, reader, m, wmi.NewHost); err != nil {
 			return nil, err
 		}
-		if p.operators[n.Name], err = open(s, operator, m, wmi.NewHost); err != nil {
+		if p.operators[n.Name], err = open(g, operator, m, wmi.NewHost); err != nil {
 			return nil, err
 		}
 		p.nodes = append(p.nodes, n.Name)
@@ -183,36 +183,36 @@ func (s *Gateway) openCluster(cl *config.Cluster) (*clusterClients, error) {
 		}
 		if vm.Guest.Address != "" {
 			guest := clients.Machine{Name: vm.Name, Addresses: []string{vm.Guest.Address}, SPN: vm.Guest.SPN}
-			if m.reader, err = open(s, reader, guest, wmi.NewGuest); err != nil {
+			if m.reader, err = open(g, reader, guest, wmi.NewGuest); err != nil {
 				return nil, err
 			}
-			if m.operator, err = open(s, guestOperator, guest, wmi.NewGuest); err != nil {
+			if m.operator, err = open(g, guestOperator, guest, wmi.NewGuest); err != nil {
 				return nil, err
 			}
 		}
 		for _, q := range vm.SQLServers {
-			if m.servers[q.Instance], err = s.clients.SQL(cl, q); err != nil {
+			if m.servers[q.Instance], err = g.clients.SQL(cl, q); err != nil {
 				return nil, fmt.Errorf("SQL Server %s/%s: %w", vm.Name, q.Instance, err)
 			}
-			s.closers = append(s.closers, m.servers[q.Instance].Close)
+			g.closers = append(g.closers, m.servers[q.Instance].Close)
 			if m.reader != nil {
 				m.servers[q.Instance].UseProcessSource(clients.ProcessOf(m.reader, q.ServiceName()))
 			}
-			stream := sqlserver.NewStream(m.servers[q.Instance], s.config.Policy(vm).HealthCheckTimeout)
+			stream := sqlserver.NewStream(m.servers[q.Instance], g.config.Policy(vm).HealthCheckTimeout)
 			lost := func() {
-				if s.lost != nil {
-					s.lost(evidence.VM{Cluster: cl.Name, Name: vm.Name}, q.Instance)
+				if g.lost != nil {
+					g.lost(evidence.VM{Cluster: cl.Name, Name: vm.Name}, q.Instance)
 				}
 			}
 			stream.OnClosed(lost)
 			stream.OnLate(lost)
-			s.closers = append(s.closers, stream.Close)
+			g.closers = append(g.closers, stream.Close)
 			m.streams[q.Instance], m.logs[q.Instance] = stream, &serviceLogs{stop: wmi.StopWatch{SQLServer: true}}
 		}
 		for _, service := range vm.Services {
 			m.logs[service.Name] = &serviceLogs{}
 		}
-		if m.services, err = s.openServices(cl, vm); err != nil {
+		if m.services, err = g.openServices(cl, vm); err != nil {
 			return nil, fmt.Errorf("services of %s: %w", vm.Name, err)
 		}
 		p.vms[vm.Name] = m
@@ -222,8 +222,8 @@ func (s *Gateway) openCluster(cl *config.Cluster) (*clusterClients, error) {
 
 // Inherit takes over from the Gateway of the configuration before what SQL Server has reported, and its connections for that. If a SQL Server
 // hangs, only those show whether it still serves anybody. Call it before the first reading.
-func (s *Gateway) Inherit(before *Gateway) {
-	for name, p := range s.clusters {
+func (g *Gateway) Inherit(before *Gateway) {
+	for name, p := range g.clusters {
 		for vm, m := range p.vms {
 			_, old, ok := before.find(evidence.VM{Cluster: name, Name: vm})
 			if !ok {
@@ -232,36 +232,36 @@ func (s *Gateway) Inherit(before *Gateway) {
 			for instance, stream := range m.streams {
 				m.servers[instance].Inherit(old.servers[instance])
 				m.streams[instance] = stream.Continue(old.streams[instance])
-				s.closers = append(s.closers, m.streams[instance].Close)
+				g.closers = append(g.closers, m.streams[instance].Close)
 			}
 		}
 	}
 }
 
 // open makes the client of one machine, which is closed with the Gateway.
-func open[C interface{ Close() error }](s *Gateway, a clients.Account, m clients.Machine, client func(wmi.Options) (C, error)) (c C, err error) {
+func open[C interface{ Close() error }](g *Gateway, a clients.Account, m clients.Machine, client func(wmi.Options) (C, error)) (c C, err error) {
 	o, err := a.Options(m)
 	if err != nil {
 		return c, err
 	}
 	if c, err = client(o); err == nil {
-		s.closers = append(s.closers, c.Close)
+		g.closers = append(g.closers, c.Close)
 	}
 	return c, err
 }
 
 // Close closes the idle connections. Calls in progress end at their contexts' deadlines.
-func (s *Gateway) Close() error {
+func (g *Gateway) Close() error {
 	var errs []error
-	for _, c := range s.closers {
+	for _, c := range g.closers {
 		errs = append(errs, c())
 	}
-	return errors.Join(append(errs, s.clients.Close())...)
+	return errors.Join(append(errs, g.clients.Close())...)
 }
 
 // find returns a virtual machine and its cluster; ok is false for one that is not in the inventory.
-func (s *Gateway) find(id evidence.VM) (*clusterClients, *vmClients, bool) {
-	p, ok := s.clusters[id.Cluster]
+func (g *Gateway) find(id evidence.VM) (*clusterClients, *vmClients, bool) {
+	p, ok := g.clusters[id.Cluster]
 	if !ok {
 		return nil, nil, false
 	}
@@ -270,21 +270,21 @@ func (s *Gateway) find(id evidence.VM) (*clusterClients, *vmClients, bool) {
 }
 
 // Alerts lists the alerts with hypervigil="act" that are active in any Alertmanager that answers.
-func (s *Gateway) Alerts(ctx context.Context) ([]alertmanager.Alert, error) {
-	return s.alertmanagers.Acting(ctx)
+func (g *Gateway) Alerts(ctx context.Context) ([]alertmanager.Alert, error) {
+	return g.alertmanagers.Acting(ctx)
 }
 
 // Firing lists the alerts of Hypervigil's rules that fire in any Alertmanager that answers.
-func (s *Gateway) Firing(ctx context.Context) ([]alertmanager.Firing, error) {
-	return s.alertmanagers.Firing(ctx)
+func (g *Gateway) Firing(ctx context.Context) ([]alertmanager.Firing, error) {
+	return g.alertmanagers.Firing(ctx)
 }
 
 // Alertmanagers is the client for the silences of operators.
-func (s *Gateway) Alertmanagers() *alertmanager.Client { return s.alertmanagers }
+func (g *Gateway) Alertmanagers() *alertmanager.Client { return g.alertmanagers }
 
 // Post sends informational alerts to every Alertmanager.
-func (s *Gateway) Post(ctx context.Context, list []alertmanager.Notice) error {
-	return s.alertmanagers.Post(ctx, list)
+func (g *Gateway) Post(ctx context.Context, list []alertmanager.Notice) error {
+	return g.alertmanagers.Post(ctx, list)
 }
 
 // reading reads one thing. Its time is when the reading began.

@@ -14,39 +14,39 @@ const heartbeatPauses = 20
 
 // hear reports the loss of each guest's heartbeat until the Gateway is closed. The readings that confirm a dead guest then begin (incident/early.go),
 // and not only at the next sample.
-func (s *Gateway) hear(name string, p *clusterClients) {
+func (g *Gateway) hear(name string, c *clusterClients) {
 	var before map[string]bool
 	var rested string   // the node that was asked last
 	var until time.Time // and the end of its pause
 	for {
 		select {
 		case <-time.After(config.HeartbeatInterval):
-		case <-s.life.Done():
+		case <-g.life.Done():
 			return
 		}
-		if time.Since(time.Unix(0, p.sampled.Load())) > 3*s.config.Receiver.SampleInterval { // another receiver leads now
+		if time.Since(time.Unix(0, c.sampled.Load())) > 3*g.config.Receiver.SampleInterval { // another receiver leads now
 			before = nil
 			continue
 		}
-		begun, node := time.Now(), p.order()[0]
+		begun, node := time.Now(), c.order()[0]
 		if node == rested && begun.Before(until) {
 			continue
 		}
-		timeout, _ := p.sampleTimeout() // a sample has the same query
-		ctx, cancel := context.WithTimeout(s.life, timeout)
-		seen, err := p.hosts[node].GuestHeartbeats(ctx)
+		timeout, _ := c.sampleTimeout() // a sample has the same query
+		ctx, cancel := context.WithTimeout(g.life, timeout)
+		seen, err := c.hosts[node].GuestHeartbeats(ctx)
 		cancel()
 		rested, until = node, begun.Add(heartbeatPauses*time.Since(begun))
 		if err != nil {
 			continue // the next sample finds a node that answers
 		}
-		for vm, m := range p.vms {
+		for vm, m := range c.vms {
 			group := m.config.GroupName()
 			if now, online := seen[group]; online && !now && before[group] {
-				s.lost(evidence.VM{Cluster: name, Name: vm}, evidence.NoInstance)
+				g.lost(evidence.VM{Cluster: name, Name: vm}, evidence.NoInstance)
 			}
 		}
 		before = seen
-		p.received.Store(true)
+		c.received.Store(true)
 	}
 }

@@ -17,15 +17,15 @@ import (
 
 // VerifyIdentity follows the names of one VM from its clustered role to the SQL Servers inside, and records the healthy state (G33,
 // G26). Identity.Missing lists for the operator what could not be proven; incident.Step decides what that means.
-func (s *Gateway) VerifyIdentity(ctx context.Context, id evidence.VM) evidence.Identity {
+func (g *Gateway) VerifyIdentity(ctx context.Context, id evidence.VM) evidence.Identity {
 	now := time.Now()
 	identity := evidence.Identity{VM: id, At: now, Baseline: map[string]evidence.Baseline{}}
-	p, m, ok := s.find(id)
+	p, m, ok := g.find(id)
 	if !ok {
 		identity.Missing = []string{"the VM is not in the inventory"}
 		return identity
 	}
-	w := &verifier{gateway: s, cluster: p, machine: m, identity: &identity}
+	w := &verifier{gateway: g, cluster: p, machine: m, identity: &identity}
 	identity.Binding = evidence.Binding{At: now, Group: m.config.GroupName(), ServerNames: map[string]string{}, Names: evidence.NamesOf(m.config)}
 	var guest wmi.GuestIdentity
 	var work sync.WaitGroup
@@ -38,13 +38,13 @@ func (s *Gateway) VerifyIdentity(ctx context.Context, id evidence.VM) evidence.I
 	soon, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	// Everything about SQL Server needs two logins first.
-	patient, end := context.WithTimeout(ctx, limit+2*s.config.CollectorTimeout(config.ProberMSSQL, "availability"))
+	patient, end := context.WithTimeout(ctx, limit+2*g.config.CollectorTimeout(config.ProberMSSQL, "availability"))
 	defer end()
 	work.Go(func() { guest = w.guest(soon) })
-	work.Go(func() { identity.Services = m.serviceBaselines(soon, s.life) })
+	work.Go(func() { identity.Services = m.serviceBaselines(soon, g.life) })
 	// SQL Server is read even without a guest address, so that everything that is missing is reported at once.
 	for _, q := range m.config.SQLServers {
-		work.Go(func() { w.server(patient, s.life, q.Instance, q.ServiceName()) })
+		work.Go(func() { w.server(patient, g.life, q.Instance, q.ServiceName()) })
 	}
 	work.Wait()
 	b := &identity.Binding
@@ -69,118 +69,118 @@ type verifier struct {
 }
 
 // missing adds something that could not be proven.
-func (w *verifier) missing(format string, args ...any) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.identity.Missing = append(w.identity.Missing, fmt.Sprintf(format, args...))
+func (v *verifier) missing(format string, args ...any) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.identity.Missing = append(v.identity.Missing, fmt.Sprintf(format, args...))
 }
 
 // differs adds a contradiction.
-func (w *verifier) differs(format string, args ...any) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.identity.Differs = append(w.identity.Differs, fmt.Sprintf(format, args...))
+func (v *verifier) differs(format string, args ...any) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.identity.Differs = append(v.identity.Differs, fmt.Sprintf(format, args...))
 }
 
 // hosted follows the group by the VM's id to its owner.
-func (w *verifier) hosted(ctx context.Context) {
-	group := w.machine.config.GroupName()
-	list := w.gateway.listed(ctx, w.cluster, group)
+func (v *verifier) hosted(ctx context.Context) {
+	group := v.machine.config.GroupName()
+	list := v.gateway.listed(ctx, v.cluster, group)
 	if !list.Known() {
-		w.missing("cannot read which VM belongs to clustered role %q: %s", group, list.Why())
+		v.missing("cannot read which VM belongs to clustered role %q: %s", group, list.Why())
 		return
 	}
 	resource, err := wmi.GroupVM(list.Value, group)
-	resource.Owner = w.cluster.names.node(resource.Owner)
+	resource.Owner = v.cluster.names.node(resource.Owner)
 	switch {
 	case err != nil:
-		w.missing("cannot find the VM: %v", err)
+		v.missing("cannot find the VM: %v", err)
 		return
 	case resource.VMID == "":
-		w.missing("clustered role %q reports no VM id (VmID) yet", group)
+		v.missing("clustered role %q reports no VM id (VmID) yet", group)
 		return
 	}
-	h, ok := w.cluster.survey.hosts[resource.Owner]
+	h, ok := v.cluster.survey.hosts[resource.Owner]
 	if !ok {
-		w.missing("node %q, which owns clustered role %q, is not in the inventory", resource.Owner, group)
+		v.missing("node %q, which owns clustered role %q, is not in the inventory", resource.Owner, group)
 		return
 	}
-	bios, err := w.gateway.biosGUID(ctx, w.cluster, h, resource.VMID)
+	bios, err := v.gateway.biosGUID(ctx, v.cluster, h, resource.VMID)
 	switch {
 	case err != nil:
-		w.missing("host %s does not report VM %s: %v", resource.Owner, resource.VMID, err)
+		v.missing("host %s does not report VM %s: %v", resource.Owner, resource.VMID, err)
 		return
 	case bios == "":
-		w.missing("host %s reports no BIOSGUID for VM %s", resource.Owner, resource.VMID)
+		v.missing("host %s reports no BIOSGUID for VM %s", resource.Owner, resource.VMID)
 		return
 	}
-	w.mu.Lock()
-	w.identity.Binding.VMID, w.identity.Binding.BIOSGUID = resource.VMID, bios
-	w.mu.Unlock()
+	v.mu.Lock()
+	v.identity.Binding.VMID, v.identity.Binding.BIOSGUID = resource.VMID, bios
+	v.mu.Unlock()
 }
 
 // guest reads the identity of the guest.
-func (w *verifier) guest(ctx context.Context) wmi.GuestIdentity {
-	id := inGuest(ctx, w.machine.reader, (*wmi.Guest).Identity)
+func (v *verifier) guest(ctx context.Context) wmi.GuestIdentity {
+	id := inGuest(ctx, v.machine.reader, (*wmi.Guest).Identity)
 	switch {
 	case !id.Known():
-		w.missing("cannot read the identity of the guest: %s", id.Why())
+		v.missing("cannot read the identity of the guest: %s", id.Why())
 	case id.Value.ComputerName == "" || id.Value.ProductUUID == "":
-		w.missing("the guest reports no computer name or no product UUID")
+		v.missing("the guest reports no computer name or no product UUID")
 	}
 	return id.Value
 }
 
 // server records the healthy state of one instance.
-func (w *verifier) server(ctx, life context.Context, instance, service string) {
-	l := login(ctx, w.machine.servers[instance], answerTimeout, true)
+func (v *verifier) server(ctx, life context.Context, instance, service string) {
+	l := login(ctx, v.machine.servers[instance], answerTimeout, true)
 	switch {
 	case !l.Known() || !l.Value.Up:
-		w.missing("cannot log in to SQL Server %s: %s", instance, cmp.Or(l.Detail, string(l.Value.Reason), l.Why()))
+		v.missing("cannot log in to SQL Server %s: %s", instance, cmp.Or(l.Detail, string(l.Value.Reason), l.Why()))
 		return
 	case l.Value.Databases == nil:
-		w.missing("cannot read the databases of SQL Server %s: %s", instance, l.Why())
+		v.missing("cannot read the databases of SQL Server %s: %s", instance, l.Why())
 		return
 	}
 	if named := instanceOf(l.Value.ServerName); !strings.EqualFold(named, instance) {
-		w.differs("the SQL Server at %s is instance %s, not %s; check its address", w.machine.config.SQLServer(instance).Address, named, instance)
+		v.differs("the SQL Server at %s is instance %s, not %s; check its address", v.machine.config.SQLServer(instance).Address, named, instance)
 		return
 	}
 	base := evidence.Baseline{
 		At: l.At, Databases: l.Value.Databases, StartTime: l.Value.StartTime, Clustered: l.Value.Clustered, Hadr: l.Value.Hadr,
 	}
-	s := inGuest(ctx, w.machine.reader, func(g *wmi.Guest, ctx context.Context) (wmi.Service, error) {
+	s := inGuest(ctx, v.machine.reader, func(g *wmi.Guest, ctx context.Context) (wmi.Service, error) {
 		return g.Service(ctx, service)
 	})
 	switch {
 	case !s.Known():
-		w.missing("cannot read service %s: %s", service, s.Why())
+		v.missing("cannot read service %s: %s", service, s.Why())
 		return
 	case s.Value.State != wmi.ServiceRunning:
-		w.missing("service %s is not running (state %q)", service, s.Value.State)
+		v.missing("service %s is not running (state %q)", service, s.Value.State)
 		return
 	}
-	related := w.machine.relatives(ctx, life, instance, service)
+	related := v.machine.relatives(ctx, life, instance, service)
 	if !related.Known() {
-		w.missing("cannot read which services depend on %s: %s", service, related.Why())
+		v.missing("cannot read which services depend on %s: %s", service, related.Why())
 		return
 	}
-	dependents := inGuest(ctx, w.machine.reader, func(g *wmi.Guest, ctx context.Context) ([]wmi.Service, error) {
+	dependents := inGuest(ctx, v.machine.reader, func(g *wmi.Guest, ctx context.Context) ([]wmi.Service, error) {
 		return g.Services(ctx, related.Value.depending)
 	})
-	process := inGuest(ctx, w.machine.reader, func(g *wmi.Guest, ctx context.Context) (wmi.Process, error) {
+	process := inGuest(ctx, v.machine.reader, func(g *wmi.Guest, ctx context.Context) (wmi.Process, error) {
 		return g.Process(ctx, s.Value.ProcessID)
 	})
 	switch {
 	case !dependents.Known():
-		w.missing("cannot read which services depend on %s: %s", service, dependents.Why())
+		v.missing("cannot read which services depend on %s: %s", service, dependents.Why())
 		return
 	case !process.Known() || process.Value.ID == 0:
-		w.missing("cannot read process %d of service %s: %s", s.Value.ProcessID, service, process.Why())
+		v.missing("cannot read process %d of service %s: %s", s.Value.ProcessID, service, process.Why())
 		return
 	}
 	if l.Value.Hadr {
-		base.Groups, base.Databases = availabilityGroups(ctx, w.machine.servers[instance], base.Databases)
+		base.Groups, base.Databases = availabilityGroups(ctx, v.machine.servers[instance], base.Databases)
 	}
 	base.Depending = []string{}
 	for _, d := range dependents.Value {
@@ -193,15 +193,15 @@ func (w *verifier) server(ctx, life context.Context, instance, service string) {
 		}
 	}
 	base.PID, base.Created = process.Value.ID, process.Value.Created
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.identity.Baseline[instance] = base
-	w.identity.Binding.ServerNames[instance] = l.Value.ServerName
-	if w.machines == nil {
-		w.machines = map[string]string{}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.identity.Baseline[instance] = base
+	v.identity.Binding.ServerNames[instance] = l.Value.ServerName
+	if v.machines == nil {
+		v.machines = map[string]string{}
 	}
 	if !l.Value.Clustered {
-		w.machines[instance] = l.Value.MachineName
+		v.machines[instance] = l.Value.MachineName
 	}
 }
 
@@ -262,11 +262,11 @@ func instanceOf(serverName string) string {
 
 // compareNames checks that each instance runs on the guest: SERVERPROPERTY('MachineName') is its computer name. This finds
 // the address of a listener or alias. A failover cluster instance has the virtual server's name, wherever it runs.
-func (w *verifier) compareNames() {
-	computer := w.identity.Binding.ComputerName
-	for _, q := range w.machine.config.SQLServers {
-		if name, ok := w.machines[q.Instance]; ok && computer != "" && !strings.EqualFold(name, computer) {
-			w.differs("the SQL Server at %s runs on %q, but the guest's computer name is %q; check the address of instance %s",
+func (v *verifier) compareNames() {
+	computer := v.identity.Binding.ComputerName
+	for _, q := range v.machine.config.SQLServers {
+		if name, ok := v.machines[q.Instance]; ok && computer != "" && !strings.EqualFold(name, computer) {
+			v.differs("the SQL Server at %s runs on %q, but the guest's computer name is %q; check the address of instance %s",
 				q.Address, name, computer, q.Instance)
 		}
 	}

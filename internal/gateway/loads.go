@@ -69,8 +69,8 @@ func (q *question) loads(ctx context.Context) map[string]evidence.Reading[eviden
 }
 
 // load is the load of one node. A host without a VM with dynamic memory has no memory balancer, and so no pressure.
-func (p *clusterClients) load(ctx context.Context, node string) (evidence.Load, error) {
-	h := p.hosts[node]
+func (c *clusterClients) load(ctx context.Context, node string) (evidence.Load, error) {
+	h := c.hosts[node]
 	var ran wmi.ProcessorTime
 	var balance wmi.MemoryBalance
 	var count uint64
@@ -90,7 +90,7 @@ func (p *clusterClients) load(ctx context.Context, node string) (evidence.Load, 
 	if err := errors.Join(errs[:]...); err != nil {
 		return evidence.Load{}, err
 	}
-	l, ok := p.gauges[node].since(totals{at: at, ran: ran.Total, base: ran.TotalBase, vms: vms})
+	l, ok := c.gauges[node].since(totals{at: at, ran: ran.Total, base: ran.TotalBase, vms: vms})
 	if !ok {
 		return l, errNoSpan
 	}

@@ -13,18 +13,18 @@ import (
 )
 
 // logQuery asks for the service of SQL01 and its logs.
-func logQuery(s *Gateway) evidence.Query {
+func logQuery(g *Gateway) evidence.Query {
 	return evidence.Query{
-		VM: evidence.VM{Cluster: s.config.Clusters[0].Name, Name: "SQL01"}, Instance: "MSSQLSERVER", Timeout: time.Minute,
+		VM: evidence.VM{Cluster: g.config.Clusters[0].Name, Name: "SQL01"}, Instance: "MSSQLSERVER", Timeout: time.Minute,
 		EventsSince: time.Now().Add(-time.Minute), Fields: []evidence.Field{evidence.FieldService, evidence.FieldEvents, evidence.FieldStopEvents},
 	}
 }
 
 // readUntil reads snapshots until one is as wanted.
-func readUntil(t *testing.T, s *Gateway, want func(evidence.Snapshot) bool) evidence.Snapshot {
+func readUntil(t *testing.T, g *Gateway, want func(evidence.Snapshot) bool) evidence.Snapshot {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		r := s.Read(t.Context(), logQuery(s))
+		r := g.Read(t.Context(), logQuery(g))
 		if want(r) {
 			return r
 		}

@@ -66,7 +66,7 @@ func TestALostHeartbeatIsReported(t *testing.T) {
 func TestInherit(t *testing.T) {
 	t.Parallel()
 	_, s := labGateway(t, nil)
-	stream := func(s *Gateway) *sqlserver.Stream { return s.clusters["hv-lab"].vms["SQL01"].streams["MSSQLSERVER"] }
+	stream := func(g *Gateway) *sqlserver.Stream { return g.clusters["hv-lab"].vms["SQL01"].streams["MSSQLSERVER"] }
 	for stream(s).Health(t.Context()).Err != nil {
 	}
 	next, err := New(Options{Config: s.config, Logger: log.NewNopLogger()})

@@ -45,11 +45,11 @@ func (q *question) placement(ctx context.Context) evidence.Reading[evidence.Plac
 }
 
 // order are the nodes, beginning with the one that answered last.
-func (p *clusterClients) order() []string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	first := max(0, slices.Index(p.nodes, p.good))
-	return slices.Concat(p.nodes[first:], p.nodes[:first])
+func (c *clusterClients) order() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	first := max(0, slices.Index(c.nodes, c.good))
+	return slices.Concat(c.nodes[first:], c.nodes[:first])
 }
 
 // uplinks are the owner's physical network adapters.

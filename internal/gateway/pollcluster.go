@@ -10,8 +10,8 @@ import (
 )
 
 // PollCluster reads the quorum witness and the free space on the shared volumes, from the node that answered last.
-func (s *Gateway) PollCluster(ctx context.Context, name string) evidence.ClusterStats {
-	p, ok := s.clusters[name]
+func (g *Gateway) PollCluster(ctx context.Context, name string) evidence.ClusterStats {
+	p, ok := g.clusters[name]
 	if !ok {
 		return evidence.ClusterStats{}
 	}

@@ -15,14 +15,14 @@ import (
 
 // PollVM makes the background readings of one VM. It takes as long as ctx allows, because some of them are slow, and no
 // decision waits for it. If the query has parts but not FieldGuest, only the host is asked.
-func (s *Gateway) PollVM(ctx context.Context, a evidence.Query) evidence.VMStats {
+func (g *Gateway) PollVM(ctx context.Context, a evidence.Query) evidence.VMStats {
 	v := evidence.VMStats{VM: a.VM, Work: map[string]evidence.Reading[evidence.Work]{}}
-	p, m, ok := s.find(a.VM)
+	p, m, ok := g.find(a.VM)
 	if !ok {
 		return v
 	}
 	var work sync.WaitGroup
-	work.Go(func() { v.Disks = s.disks(ctx, p, m, a) })
+	work.Go(func() { v.Disks = g.disks(ctx, p, m, a) })
 	if !a.Includes(evidence.FieldGuest) {
 		work.Wait()
 		return v
@@ -46,10 +46,10 @@ func (s *Gateway) PollVM(ctx context.Context, a evidence.Query) evidence.VMStats
 	if !a.EventsSince.IsZero() {
 		work.Go(func() {
 			v.PlannedShutdown = m.plannedShutdown.read(guest, func() evidence.Reading[wmi.PlannedShutdown] {
-				ctx, cancel := context.WithTimeout(s.life, plannedShutdownTimeout)
+				ctx, cancel := context.WithTimeout(g.life, plannedShutdownTimeout)
 				defer cancel()
-				return inGuest(ctx, m.reader, func(g *wmi.Guest, ctx context.Context) (wmi.PlannedShutdown, error) {
-					return g.PlannedShutdown(ctx, a.EventsSince)
+				return inGuest(ctx, m.reader, func(inside *wmi.Guest, ctx context.Context) (wmi.PlannedShutdown, error) {
+					return inside.PlannedShutdown(ctx, a.EventsSince)
 				})
 			})
 		})
@@ -67,7 +67,7 @@ type doing struct {
 
 // query reads both with one login if SQL Server is healthy. Another login shows what is wrong if there is no answer in half of the time, or if
 // something else than the login may have failed.
-func (m *vmClients) query(ctx context.Context, instance string, timeout time.Duration) (r doing) {
+func (vc *vmClients) query(ctx context.Context, instance string, timeout time.Duration) (r doing) {
 	maxWait := timeout / 2
 	if deadline, ok := ctx.Deadline(); ok {
 		maxWait = min(maxWait, time.Until(deadline)/2)
@@ -76,7 +76,7 @@ func (m *vmClients) query(ctx context.Context, instance string, timeout time.Dur
 	go func() {
 		defer close(read)
 		r.work = reading(ctx, func(ctx context.Context) (evidence.Work, error) {
-			w, err := m.servers[instance].Work(ctx)
+			w, err := vc.servers[instance].Work(ctx)
 			return workOf(w), err
 		})
 	}()
@@ -88,7 +88,7 @@ func (m *vmClients) query(ctx context.Context, instance string, timeout time.Dur
 		}
 	case <-time.After(maxWait):
 	}
-	r.login = login(ctx, m.servers[instance], timeout, false)
+	r.login = login(ctx, vc.servers[instance], timeout, false)
 	r.login.Value = evidence.Login{Up: r.login.Value.Up, Reason: r.login.Value.Reason, ErrorNumber: r.login.Value.ErrorNumber}
 	<-read
 	return r

@@ -17,36 +17,36 @@ const (
 
 // prepare connects with the account that a command would use, to the guest or to the node a.Via, with as many connections as
 // the reading before the command needs. Nobody waits for it; a failure shows in that reading.
-func (s *Gateway) prepare(p *clusterClients, m *vmClients, a evidence.Query) {
-	name, connect := "guest "+a.VM.Name, func(ctx context.Context) error { _, err := m.operator.Identity(ctx); return err }
+func (g *Gateway) prepare(c *clusterClients, vc *vmClients, a evidence.Query) {
+	name, connect := "guest "+a.VM.Name, func(ctx context.Context) error { _, err := vc.operator.Identity(ctx); return err }
 	if a.Via != "" {
-		h, ok := p.operators[a.Via]
+		h, ok := c.operators[a.Via]
 		if !ok {
 			return
 		}
 		name, connect = a.Via, func(ctx context.Context) error {
 			var work sync.WaitGroup
 			defer work.Wait()
-			work.Go(func() { _, _ = h.VirtualMachine(ctx, p.known(m, a.VMID)) })
-			_, err := h.GroupView(ctx, m.config.GroupName())
+			work.Go(func() { _, _ = h.VirtualMachine(ctx, c.known(vc, a.VMID)) })
+			_, err := h.GroupView(ctx, vc.config.GroupName())
 			return err
 		}
-	} else if m.operator == nil {
+	} else if vc.operator == nil {
 		return
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if time.Since(p.prepared[name]) < preparedFor {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Since(c.prepared[name]) < preparedFor {
 		return
 	}
-	p.prepared[name] = time.Now()
+	c.prepared[name] = time.Now()
 	go func() {
-		ctx, cancel := context.WithTimeout(s.life, prepareTimeout+max(a.ExtraTimeout, a.ExtraGuestTimeout))
+		ctx, cancel := context.WithTimeout(g.life, prepareTimeout+max(a.ExtraTimeout, a.ExtraGuestTimeout))
 		defer cancel()
 		if connect(ctx) != nil { // the next snapshot tries again
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			delete(p.prepared, name)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			delete(c.prepared, name)
 		}
 	}()
 }

@@ -16,27 +16,27 @@ var errNoGuest = errors.New("the inventory has no address for this guest")
 
 // Read reads all parts of a at the same time and returns when all have answered or their time has passed. A part that did not
 // answer has its failure; one that was not requested stays zero.
-func (s *Gateway) Read(ctx context.Context, a evidence.Query) evidence.Snapshot {
-	r := s.turn(ctx, a)
+func (g *Gateway) Read(ctx context.Context, a evidence.Query) evidence.Snapshot {
+	r := g.turn(ctx, a)
 	if a.Last != "" {
-		Final(ctx, a, &r, s.turn)
+		Final(ctx, a, &r, g.turn)
 	}
 	return r
 }
 
 // turn reads all parts of a once.
-func (s *Gateway) turn(ctx context.Context, a evidence.Query) evidence.Snapshot {
+func (g *Gateway) turn(ctx context.Context, a evidence.Query) evidence.Snapshot {
 	r := evidence.Snapshot{Started: time.Now()}
-	p, m, ok := s.find(a.VM)
+	p, m, ok := g.find(a.VM)
 	if !ok {
 		// A reload removed the VM from the inventory during its incident: nothing is known about it any more.
 		r.Finished = r.Started
 		return r
 	}
 	if a.Prepare {
-		s.prepare(p, m, a)
+		g.prepare(p, m, a)
 	}
-	q := &question{gateway: s, cluster: p, machine: m, query: a, round: &r}
+	q := &question{gateway: g, cluster: p, machine: m, query: a, round: &r}
 	if a.Rehearsal && a.Last == "" {
 		q.rehearse(ctx)
 	}
@@ -301,21 +301,21 @@ func (q *question) views(ctx context.Context) map[string]evidence.Reading[wmi.Vi
 }
 
 // chosen are those of the nodes that are in the inventory; all of the cluster if none is given.
-func (p *clusterClients) chosen(nodes []string) []string {
+func (c *clusterClients) chosen(nodes []string) []string {
 	if len(nodes) == 0 {
-		return p.nodes
+		return c.nodes
 	}
-	return slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return p.hosts[n] == nil })
+	return slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return c.hosts[n] == nil })
 }
 
 // views asks nodes for their view of the cluster, with the inventory's spelling of names.
-func (p *clusterClients) views(
+func (c *clusterClients) views(
 	ctx context.Context, nodes []string, client func(string) *wmi.Host, query func(context.Context, *wmi.Host) (wmi.View, error),
 ) map[string]evidence.Reading[wmi.View] {
 	return together(nodes, func(name string) evidence.Reading[wmi.View] {
 		return reading(ctx, func(ctx context.Context) (wmi.View, error) {
 			v, err := query(ctx, client(name))
-			return p.names.view(v), err
+			return c.names.view(v), err
 		})
 	})
 }

@@ -32,8 +32,8 @@ type nodeView struct {
 //
 // A query that outlasts its sample goes on, and the next sample waits for the same answer. From the first sample on, lost heartbeats are
 // reported in between: a receiver that does not lead reads nothing.
-func (s *Gateway) Sample(ctx context.Context, name string) map[string]evidence.Reading[wmi.View] {
-	p, ok := s.clusters[name]
+func (g *Gateway) Sample(ctx context.Context, name string) map[string]evidence.Reading[wmi.View] {
+	p, ok := g.clusters[name]
 	if !ok {
 		return nil
 	}
@@ -46,14 +46,14 @@ func (s *Gateway) Sample(ctx context.Context, name string) map[string]evidence.R
 	work.Go(func() {
 		defer close(alive)
 		probes = together(order[1:], func(node string) evidence.Reading[wmi.View] {
-			r := s.probe(probing, p.survey.hosts[node])
+			r := g.probe(probing, p.survey.hosts[node])
 			if r.Known() {
 				alive <- node
 			}
 			return r
 		})
 	})
-	views := s.list(ctx, p, order[0], alive)
+	views := g.list(ctx, p, order[0], alive)
 	// A dead node must not delay for long what the others have answered.
 	late := time.AfterFunc(max(leastSampleWait-time.Since(began), time.Since(began)), stop)
 	work.Wait()
@@ -65,8 +65,8 @@ func (s *Gateway) Sample(ctx context.Context, name string) map[string]evidence.R
 	}
 	p.remember(views)
 	p.sampled.Store(time.Now().UnixNano())
-	if s.lost != nil {
-		p.hearing.Do(func() { s.work.Go(func() { s.hear(name, p) }) })
+	if g.lost != nil {
+		p.hearing.Do(func() { g.work.Go(func() { g.hear(name, p) }) })
 	}
 	return views
 }
@@ -75,8 +75,8 @@ func (s *Gateway) Sample(ctx context.Context, name string) map[string]evidence.R
 const probeTimeout = 20 * time.Second
 
 // probe asks a node the cheapest question. If it is late, and was slow the last time as well, that answer counts.
-func (s *Gateway) probe(ctx context.Context, h *hostSurvey) evidence.Reading[wmi.View] {
-	r := h.probe.next(ctx, source[wmi.View]{gateway: s, read: func(ctx context.Context) (wmi.View, error) {
+func (g *Gateway) probe(ctx context.Context, h *hostSurvey) evidence.Reading[wmi.View] {
+	r := h.probe.next(ctx, source[wmi.View]{gateway: g, read: func(ctx context.Context) (wmi.View, error) {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
 		return h.client.Info(ctx)
@@ -89,20 +89,20 @@ func (s *Gateway) probe(ctx context.Context, h *hostSurvey) evidence.Reading[wmi
 
 // list asks the first node for nodes and groups. If it fails or lacks quorum, nodes that are alive are asked, one after the other. If it is
 // late, only one other node is asked: the whole cluster may be slow, and must not get the same work on every node.
-func (s *Gateway) list(ctx context.Context, p *clusterClients, first string, alive <-chan string) map[string]evidence.Reading[wmi.View] {
+func (g *Gateway) list(ctx context.Context, c *clusterClients, first string, alive <-chan string) map[string]evidence.Reading[wmi.View] {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	views, answers, pending := map[string]evidence.Reading[wmi.View]{}, make(chan nodeView, len(p.nodes)), 0
-	timeout, since := p.sampleTimeout()
+	views, answers, pending := map[string]evidence.Reading[wmi.View]{}, make(chan nodeView, len(c.nodes)), 0
+	timeout, since := c.sampleTimeout()
 	late := time.NewTimer(timeout)
 	defer late.Stop()
 	query := func(node string) {
 		pending++
 		late.Reset(timeout)
-		h := p.survey.hosts[node]
-		from := source[wmi.View]{gateway: s, read: func(ctx context.Context) (wmi.View, error) {
+		h := c.survey.hosts[node]
+		from := source[wmi.View]{gateway: g, read: func(ctx context.Context) (wmi.View, error) {
 			v, err := h.client.Sample(ctx)
-			return p.names.view(v), err
+			return c.names.view(v), err
 		}}
 		go func() { answers <- nodeView{node, h.sample.next(ctx, from, since)} }()
 	}
@@ -123,7 +123,7 @@ func (s *Gateway) list(ctx context.Context, p *clusterClients, first string, ali
 			switch {
 			case !hedged && len(alive) > 0:
 				hedged, next = true, alive
-			case p.sampled.Load() != 0: // the first sample does not know yet how long this cluster needs
+			case c.sampled.Load() != 0: // the first sample does not know yet how long this cluster needs
 				cancel()
 			case !hedged:
 				hedged, next = true, alive
@@ -144,89 +144,89 @@ func quorate(r evidence.Reading[wmi.View]) bool {
 
 // sampleTimeout is how long a sample waits for a node, also judged by answers that came too late for theirs. An answer that was asked for
 // before since may be older than the last sample.
-func (p *clusterClients) sampleTimeout() (timeout time.Duration, since time.Time) {
+func (c *clusterClients) sampleTimeout() (timeout time.Duration, since time.Time) {
 	var newest evidence.Reading[wmi.View]
-	for _, h := range p.survey.hosts {
+	for _, h := range c.survey.hosts {
 		if r := h.sample.newest(); r.Known() && r.At.After(newest.At) {
 			newest = r
 		}
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return min(max(leastSampleWait, 4*newest.Took), longestSampleWait), p.sampledAt
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return min(max(leastSampleWait, 4*newest.Took), longestSampleWait), c.sampledAt
 }
 
 // remember keeps which nodes answer and who owns what, and outdates the surveys of what has changed.
-func (p *clusterClients) remember(views map[string]evidence.Reading[wmi.View]) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (c *clusterClients) remember(views map[string]evidence.Reading[wmi.View]) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	now := time.Now()
 	changed := func(node string) {
-		if h := p.survey.hosts[node]; h != nil {
+		if h := c.survey.hosts[node]; h != nil {
 			h.changed.set(now)
 		}
-		p.survey.changed.set(now)
+		c.survey.changed.set(now)
 	}
 	silent := map[string]bool{}
-	for _, node := range p.nodes {
-		if silent[node] = !views[node].Known(); silent[node] != p.silent[node] {
+	for _, node := range c.nodes {
+		if silent[node] = !views[node].Known(); silent[node] != c.silent[node] {
 			changed(node)
 		}
 	}
-	p.silent = silent
-	n := slices.IndexFunc(p.nodes, func(node string) bool { return quorate(views[node]) })
+	c.silent = silent
+	n := slices.IndexFunc(c.nodes, func(node string) bool { return quorate(views[node]) })
 	if n < 0 {
-		if p.members != nil {
+		if c.members != nil {
 			changed("")
 		}
-		p.members = nil
+		c.members = nil
 		return
 	}
-	r := views[p.nodes[n]]
-	first := p.groups == nil
+	r := views[c.nodes[n]]
+	first := c.groups == nil
 	groups := make(map[string]wmi.Group, len(r.Value.Groups))
 	for _, g := range r.Value.Groups {
 		groups[g.Name] = g
-		if was := p.groups[g.Name]; !first && was != g {
+		if was := c.groups[g.Name]; !first && was != g {
 			changed(was.Owner)
 			changed(g.Owner)
 		}
 	}
 	for _, node := range r.Value.Nodes {
-		if !first && !slices.Contains(p.members, node) {
+		if !first && !slices.Contains(c.members, node) {
 			changed(node.Name)
 		}
 	}
-	p.good, p.members, p.groups, p.sampledAt = p.nodes[n], r.Value.Nodes, groups, now
+	c.good, c.members, c.groups, c.sampledAt = c.nodes[n], r.Value.Nodes, groups, now
 }
 
 // owner is the owner of a group in the newest sample; empty if that is unknown.
-func (p *clusterClients) owner(group string) string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.groups[group].Owner
+func (c *clusterClients) owner(group string) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.groups[group].Owner
 }
 
 // isSilent reports whether a node did not answer the newest sample.
-func (p *clusterClients) isSilent(node string) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.silent[node]
+func (c *clusterClients) isSilent(node string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.silent[node]
 }
 
 // answering are the nodes in order that answered the newest sample; all nodes if none did.
-func (p *clusterClients) answering() []string {
-	if nodes := slices.DeleteFunc(p.order(), p.isSilent); len(nodes) > 0 {
+func (c *clusterClients) answering() []string {
+	if nodes := slices.DeleteFunc(c.order(), c.isSilent); len(nodes) > 0 {
 		return nodes
 	}
-	return p.order()
+	return c.order()
 }
 
 // IsLab asks every configured node for its identity. It is true only if each is part of the lab. For a node that does not
 // answer its last answer counts, because it may be down for a test, and it gets no command then. One that never answered is
 // an error.
-func (s *Gateway) IsLab(ctx context.Context, name string) (bool, error) {
-	p, ok := s.clusters[name]
+func (g *Gateway) IsLab(ctx context.Context, name string) (bool, error) {
+	p, ok := g.clusters[name]
 	if !ok {
 		return false, fmt.Errorf("cluster %q is not in the inventory", name)
 	}

@@ -28,16 +28,16 @@ func (q *question) self(ctx context.Context) evidence.Reading[evidence.Self] {
 }
 
 // Self reads which parts of Hypervigil run in a VM of the inventory.
-func (s *Gateway) Self(ctx context.Context, id evidence.VM) (evidence.Self, error) {
-	_, m, ok := s.find(id)
+func (g *Gateway) Self(ctx context.Context, id evidence.VM) (evidence.Self, error) {
+	_, m, ok := g.find(id)
 	if !ok {
 		return evidence.Self{}, fmt.Errorf("%s is not in the inventory", id)
 	}
-	return s.selfIn(ctx, m.config)
+	return g.selfIn(ctx, m.config)
 }
 
-func (s *Gateway) selfIn(ctx context.Context, vm *config.VirtualMachine) (evidence.Self, error) {
-	o := evidence.Self{IDs: s.ids}
+func (g *Gateway) selfIn(ctx context.Context, vm *config.VirtualMachine) (evidence.Self, error) {
+	o := evidence.Self{IDs: g.ids}
 	here, err := interfaces()
 	if err != nil {
 		return o, fmt.Errorf("read the addresses of this machine: %w", err)
@@ -49,7 +49,7 @@ func (s *Gateway) selfIn(ctx context.Context, vm *config.VirtualMachine) (eviden
 	for _, q := range vm.SQLServers {
 		hosts = append(hosts, q.Address)
 	}
-	theirs, err := s.addresses(ctx, hosts)
+	theirs, err := g.addresses(ctx, hosts)
 	if err != nil {
 		return o, err
 	}
@@ -65,10 +65,10 @@ func (s *Gateway) selfIn(ctx context.Context, vm *config.VirtualMachine) (eviden
 		o.Shares = append(o.Shares, "this receiver")
 	}
 	var urls, parts, others []string
-	for _, a := range s.config.Receiver.Alertmanagers {
+	for _, a := range g.config.Receiver.Alertmanagers {
 		urls, parts = append(urls, a.URL), append(parts, "Alertmanager")
 	}
-	if e := s.config.Receiver.Ledger.Etcd; e != nil {
+	if e := g.config.Receiver.Ledger.Etcd; e != nil {
 		urls, parts = append(urls, e.Endpoints...), append(parts, slices.Repeat([]string{"etcd"}, len(e.Endpoints))...)
 	}
 	for _, text := range urls {
@@ -78,7 +78,7 @@ func (s *Gateway) selfIn(ctx context.Context, vm *config.VirtualMachine) (eviden
 		}
 		others = append(others, u.Hostname())
 	}
-	found, err := s.addresses(ctx, others)
+	found, err := g.addresses(ctx, others)
 	if err != nil {
 		return o, err
 	}
@@ -91,7 +91,7 @@ func (s *Gateway) selfIn(ctx context.Context, vm *config.VirtualMachine) (eviden
 }
 
 // addresses resolves hosts, with or without a port, all at once. A name that does not exist has no address.
-func (s *Gateway) addresses(ctx context.Context, hosts []string) ([][]netip.Addr, error) {
+func (g *Gateway) addresses(ctx context.Context, hosts []string) ([][]netip.Addr, error) {
 	found, errs := make([][]netip.Addr, len(hosts)), make([]error, len(hosts))
 	var work sync.WaitGroup
 	for n, host := range hosts {
@@ -101,7 +101,7 @@ func (s *Gateway) addresses(ctx context.Context, hosts []string) ([][]netip.Addr
 		host = strings.Trim(host, "[]") // an IPv6 address without a port
 		work.Go(func() {
 			var missing *net.DNSError
-			found[n], errs[n] = s.clients.Names().Addresses(ctx, host)
+			found[n], errs[n] = g.clients.Names().Addresses(ctx, host)
 			if errors.As(errs[n], &missing) && missing.IsNotFound {
 				found[n], errs[n] = nil, nil
 			}

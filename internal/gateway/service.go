@@ -27,7 +27,7 @@ type otherService struct {
 }
 
 // openServices prepares the checks of a VM's other services. They trust the same CAs as those of the exporter.
-func (s *Gateway) openServices(cl *config.Cluster, vm *config.VirtualMachine) (map[string]otherService, error) {
+func (g *Gateway) openServices(cl *config.Cluster, vm *config.VirtualMachine) (map[string]otherService, error) {
 	if len(vm.Services) == 0 {
 		return nil, nil
 	}
@@ -37,7 +37,7 @@ func (s *Gateway) openServices(cl *config.Cluster, vm *config.VirtualMachine) (m
 	}
 	all := map[string]otherService{}
 	for _, service := range vm.Services {
-		all[service.Name] = otherService{*service, s.clients.Names(), trust, s.config.CheckTimeout(service)}
+		all[service.Name] = otherService{*service, g.clients.Names(), trust, g.config.CheckTimeout(service)}
 	}
 	return all, nil
 }
@@ -83,10 +83,10 @@ func (s otherService) check(ctx context.Context) evidence.Reading[evidence.Login
 }
 
 // tryServices tries all other services of a VM at once.
-func (m *vmClients) tryServices(ctx context.Context, forCheck, forGuest time.Duration) map[string]evidence.Reading[evidence.Login] {
-	return together(slices.Collect(maps.Keys(m.services)), func(name string) evidence.Reading[evidence.Login] {
-		s := m.services[name]
-		r := s.try(ctx, m.reader, forCheck, forGuest)
+func (vc *vmClients) tryServices(ctx context.Context, forCheck, forGuest time.Duration) map[string]evidence.Reading[evidence.Login] {
+	return together(slices.Collect(maps.Keys(vc.services)), func(name string) evidence.Reading[evidence.Login] {
+		s := vc.services[name]
+		r := s.try(ctx, vc.reader, forCheck, forGuest)
 		if r.Value.Reason == dial.QueryTimeout && forCheck < s.timeout {
 			return timed(unread[evidence.Login](r.At, dial.QueryTimeout, "its check may take longer than this reading"))
 		}
@@ -95,13 +95,13 @@ func (m *vmClients) tryServices(ctx context.Context, forCheck, forGuest time.Dur
 }
 
 // serviceBaselines records the state of a VM's other services.
-func (m *vmClients) serviceBaselines(ctx, life context.Context) map[string]evidence.ServiceBaseline {
-	if len(m.services) == 0 {
+func (vc *vmClients) serviceBaselines(ctx, life context.Context) map[string]evidence.ServiceBaseline {
+	if len(vc.services) == 0 {
 		return nil
 	}
-	clusterNode := once.Value(func() evidence.Reading[bool] { return inGuest(ctx, m.reader, (*wmi.Guest).ClusterNode) })
-	return together(slices.Collect(maps.Keys(m.services)), func(name string) evidence.ServiceBaseline {
-		s := inGuest(ctx, m.reader, func(g *wmi.Guest, ctx context.Context) ([]wmi.Service, error) {
+	clusterNode := once.Value(func() evidence.Reading[bool] { return inGuest(ctx, vc.reader, (*wmi.Guest).ClusterNode) })
+	return together(slices.Collect(maps.Keys(vc.services)), func(name string) evidence.ServiceBaseline {
+		s := inGuest(ctx, vc.reader, func(g *wmi.Guest, ctx context.Context) ([]wmi.Service, error) {
 			return g.Services(ctx, []string{name})
 		})
 		switch {
@@ -110,7 +110,7 @@ func (m *vmClients) serviceBaselines(ctx, life context.Context) map[string]evide
 		case len(s.Value) == 0:
 			return evidence.ServiceBaseline{Unread: "the guest has no such service, or the reader account may not see it"}
 		}
-		node, related := clusterNode(), m.relatives(ctx, life, name, name)
+		node, related := clusterNode(), vc.relatives(ctx, life, name, name)
 		switch {
 		case !related.Known():
 			return evidence.ServiceBaseline{Unread: related.Why()}
@@ -118,7 +118,7 @@ func (m *vmClients) serviceBaselines(ctx, life context.Context) map[string]evide
 			return evidence.ServiceBaseline{Unread: "the guest may be a node of a failover cluster: " + node.Why()}
 		}
 		b := evidence.ServiceBaseline{At: s.At, Depending: related.Value.depending, Required: related.Value.required, OnNode: node.Value}
-		if service := m.services[name]; s.Value[0].State == wmi.ServiceRunning && service.check(ctx).Value.Up {
+		if service := vc.services[name]; s.Value[0].State == wmi.ServiceRunning && service.check(ctx).Value.Up {
 			b.Worked = service.config.Endpoint()
 		}
 		return b
@@ -133,8 +133,8 @@ type relatives struct{ depending, required []string }
 
 // relatives reads them for an instance or another service. They hardly change, so the last answer counts if the guest is slow or fails.
 // The first search may outlast this proof, and then serves the next one.
-func (m *vmClients) relatives(ctx, life context.Context, instance, service string) evidence.Reading[relatives] {
-	l, g := m.logs[instance], m.reader
+func (vc *vmClients) relatives(ctx, life context.Context, instance, service string) evidence.Reading[relatives] {
+	l, g := vc.logs[instance], vc.reader
 	query := func(ctx context.Context, _ relatives) (relatives, error) {
 		depending, err := g.Depending(ctx, service)
 		if err != nil || l.stop.SQLServer {

@@ -18,17 +18,17 @@ const stormCheckTimeout = time.Second
 // stormCheck tries every other monitored VM of the cluster and the controls outside it, all at once. It only opens connections. A
 // VM that could not be tried counts as failed, so that the storm brake holds if in doubt.
 func (q *question) stormCheck(ctx context.Context) evidence.Reading[evidence.StormCheck] {
-	siblings := slices.DeleteFunc(q.gateway.watched(q.cluster), func(m *vmClients) bool { return m == q.machine })
+	siblings := slices.DeleteFunc(q.gateway.watched(q.cluster), func(vc *vmClients) bool { return vc == q.machine })
 	r := evidence.Reading[evidence.StormCheck]{At: time.Now()}
 	r.Value = q.gateway.stormCheck(ctx, q.cluster, siblings, q.gateway.config.Receiver.Controls)
 	return r
 }
 
 // watched are the VMs of a cluster that have a SQL Server.
-func (s *Gateway) watched(p *clusterClients) []*vmClients {
+func (g *Gateway) watched(c *clusterClients) []*vmClients {
 	var list []*vmClients
-	for _, vm := range s.config.Cluster(p.name).VirtualMachines {
-		if m := p.vms[vm.Name]; len(m.servers) > 0 {
+	for _, vm := range g.config.Cluster(c.name).VirtualMachines {
+		if m := c.vms[vm.Name]; len(m.servers) > 0 {
 			list = append(list, m)
 		}
 	}
@@ -36,7 +36,7 @@ func (s *Gateway) watched(p *clusterClients) []*vmClients {
 }
 
 // stormCheck tries VMs and controls at the same time.
-func (s *Gateway) stormCheck(ctx context.Context, p *clusterClients, vms []*vmClients, controls []string) evidence.StormCheck {
+func (g *Gateway) stormCheck(ctx context.Context, p *clusterClients, vms []*vmClients, controls []string) evidence.StormCheck {
 	ctx, cancel := context.WithTimeout(ctx, stormCheckTimeout)
 	defer cancel()
 	r := evidence.StormCheck{Watched: make([]evidence.Sibling, len(vms)), Controls: make([]evidence.Control, len(controls))}
@@ -49,7 +49,7 @@ func (s *Gateway) stormCheck(ctx context.Context, p *clusterClients, vms []*vmCl
 	}
 	for n, c := range controls {
 		work.Go(func() {
-			why := s.connect(ctx, strings.TrimPrefix(c, "tcp://"))
+			why := g.connect(ctx, strings.TrimPrefix(c, "tcp://"))
 			r.Controls[n] = evidence.Control{Address: c, OK: why == dial.Answered, Reason: why}
 		})
 	}
@@ -69,10 +69,10 @@ type stormCheckSurvey struct {
 const stormCheckBatch = 64
 
 // stormCheckAll tries all monitored VMs of a cluster.
-func (s *Gateway) stormCheckAll(ctx context.Context, p *clusterClients) (stormCheckSurvey, error) {
-	all := stormCheckSurvey{controls: s.stormCheck(ctx, p, nil, s.config.Receiver.Controls).Controls, working: map[string][]evidence.Sibling{}}
-	for batch := range slices.Chunk(s.watched(p), stormCheckBatch) {
-		for _, vm := range s.stormCheck(ctx, p, batch, nil).Watched {
+func (g *Gateway) stormCheckAll(ctx context.Context, c *clusterClients) (stormCheckSurvey, error) {
+	all := stormCheckSurvey{controls: g.stormCheck(ctx, c, nil, g.config.Receiver.Controls).Controls, working: map[string][]evidence.Sibling{}}
+	for batch := range slices.Chunk(g.watched(c), stormCheckBatch) {
+		for _, vm := range g.stormCheck(ctx, c, batch, nil).Watched {
 			if all.total++; vm.Sick {
 				all.sick = append(all.sick, vm)
 			} else {
@@ -84,13 +84,13 @@ func (s *Gateway) stormCheckAll(ctx context.Context, p *clusterClients) (stormCh
 }
 
 // around is the sweep for one VM. It lists the others that fail or run on the same host, and counts the rest.
-func (all stormCheckSurvey) around(m *vmClients, owner string) evidence.StormCheck {
-	listed := slices.DeleteFunc(slices.Concat(all.sick, all.working[owner]), func(s evidence.Sibling) bool { return s.VM == m.config.Name })
-	others := all.total
-	if len(m.servers) > 0 {
+func (s stormCheckSurvey) around(vc *vmClients, owner string) evidence.StormCheck {
+	listed := slices.DeleteFunc(slices.Concat(s.sick, s.working[owner]), func(sibling evidence.Sibling) bool { return sibling.VM == vc.config.Name })
+	others := s.total
+	if len(vc.servers) > 0 {
 		others--
 	}
-	return evidence.StormCheck{Watched: listed, Unlisted: others - len(listed), Controls: all.controls}
+	return evidence.StormCheck{Watched: listed, Unlisted: others - len(listed), Controls: s.controls}
 }
 
 // anyConnects says why no instance of a VM accepts a connection; Answered if one does.
@@ -109,8 +109,8 @@ func anyConnects(ctx context.Context, servers map[string]*sqlserver.Prober) dial
 }
 
 // connect opens a connection to an address and closes it.
-func (s *Gateway) connect(ctx context.Context, address string) dial.Reason {
-	t := s.clients.Names().NewTracker()
+func (g *Gateway) connect(ctx context.Context, address string) dial.Reason {
+	t := g.clients.Names().NewTracker()
 	stop := t.Watch(ctx)
 	defer stop()
 	c, err := t.DialContext(ctx, "tcp", address)

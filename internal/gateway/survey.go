@@ -89,8 +89,8 @@ func (c *clusterSurvey) forSettings(changed *moment) time.Time {
 }
 
 // Doubt outdates all that readiness checks share. An operator who has corrected a setting then sees the result in the next check.
-func (s *Gateway) Doubt() {
-	for _, p := range s.clusters {
+func (g *Gateway) Doubt() {
+	for _, p := range g.clusters {
 		p.survey.doubted.set(time.Now())
 	}
 }

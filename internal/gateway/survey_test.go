@@ -17,11 +17,11 @@ import (
 )
 
 // aboutHosts asks for all that hosts and cluster know about a VM of the lab, except the load, which needs two readings.
-func aboutHosts(t *testing.T, s *Gateway, vm string) evidence.Query {
+func aboutHosts(t *testing.T, g *Gateway, vm string) evidence.Query {
 	t.Helper()
-	p := s.clusters["hv-lab"]
+	p := g.clusters["hv-lab"]
 	group := p.vms[vm].config.GroupName()
-	if r := s.listed(t.Context(), p, group); !r.Known() {
+	if r := g.listed(t.Context(), p, group); !r.Known() {
 		t.Fatalf("resources: %s", r.Why())
 	}
 	return evidence.Query{
@@ -39,11 +39,11 @@ func rehearsed(q evidence.Query) evidence.Query {
 }
 
 // sampled is a sample in which all three nodes of the lab answer.
-func sampled(t *testing.T, s *Gateway) map[string]evidence.Reading[wmi.View] {
+func sampled(t *testing.T, g *Gateway) map[string]evidence.Reading[wmi.View] {
 	t.Helper()
-	return until(func() map[string]evidence.Reading[wmi.View] { return s.Sample(t.Context(), "hv-lab") },
+	return until(func() map[string]evidence.Reading[wmi.View] { return g.Sample(t.Context(), "hv-lab") },
 		func(map[string]evidence.Reading[wmi.View]) bool {
-			return !slices.ContainsFunc(s.clusters["hv-lab"].nodes, s.clusters["hv-lab"].isSilent)
+			return !slices.ContainsFunc(g.clusters["hv-lab"].nodes, g.clusters["hv-lab"].isSilent)
 		})
 }
 

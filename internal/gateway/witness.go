@@ -49,11 +49,11 @@ type suspect struct {
 }
 
 // suspect finds an instance, or another service that has a check.
-func (m *vmClients) suspect(name string) (suspect, bool) {
-	if s := m.config.SQLServer(name); s != nil {
-		return suspect{service: s.ServiceName(), instance: s.Instance, probed: s.Admin != nil, open: m.servers[s.Instance].Open}, true
+func (vc *vmClients) suspect(name string) (suspect, bool) {
+	if s := vc.config.SQLServer(name); s != nil {
+		return suspect{service: s.ServiceName(), instance: s.Instance, probed: s.Admin != nil, open: vc.servers[s.Instance].Open}, true
 	}
-	other := m.services[name]
+	other := vc.services[name]
 	address := other.config.Endpoint()
 	_, port, _ := net.SplitHostPort(address)
 	number, err := strconv.ParseUint(port, 10, 16)

@@ -145,18 +145,18 @@ func describe(err error) error {
 	return errors.New("a time is not in RFC 3339 format")
 }
 
-func (a *member) unfit() dropReason {
-	if a.Status != Firing && a.Status != Resolved {
+func (m *member) unfit() dropReason {
+	if m.Status != Firing && m.Status != Resolved {
 		return dropStatus
 	}
 	size := 0
-	for name, value := range a.Labels {
+	for name, value := range m.Labels {
 		size += len(name) + len(value)
 	}
-	if size > maxLabelBytes || len(a.Labels) > maxLabels || len(a.Fingerprint) > maxName {
+	if size > maxLabelBytes || len(m.Labels) > maxLabels || len(m.Fingerprint) > maxName {
 		return dropSize
 	}
-	for _, t := range []time.Time{a.StartsAt, a.EndsAt} {
+	for _, t := range []time.Time{m.StartsAt, m.EndsAt} {
 		if y := t.UTC().Year(); y < 0 || y > 9999 { // JSON has no such time
 			return dropTime
 		}
@@ -164,14 +164,14 @@ func (a *member) unfit() dropReason {
 	return ""
 }
 
-func (a *member) alert() Alert {
+func (m *member) alert() Alert {
 	kept := Alert{
-		Status: a.Status, Labels: a.Labels, Annotations: a.Annotations,
-		StartsAt: a.StartsAt.UTC(), EndsAt: a.EndsAt.UTC(), Fingerprint: a.Fingerprint, GeneratorURL: shorten(a.GeneratorURL, maxText),
+		Status: m.Status, Labels: m.Labels, Annotations: m.Annotations,
+		StartsAt: m.StartsAt.UTC(), EndsAt: m.EndsAt.UTC(), Fingerprint: m.Fingerprint, GeneratorURL: shorten(m.GeneratorURL, maxText),
 	}
 	if kept.Fingerprint == "" { // Alertmanager sends one, computed from the labels in this way
 		labels := model.LabelSet{}
-		for name, value := range a.Labels {
+		for name, value := range m.Labels {
 			labels[model.LabelName(name)] = model.LabelValue(value)
 		}
 		kept.Fingerprint = labels.Fingerprint().String()

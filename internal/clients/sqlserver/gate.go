@@ -105,8 +105,8 @@ func (s *session) roles() (map[int64]role, error) {
 }
 
 // inside returns a query on tables of msdb for another database that has the same tables.
-func (d openable) inside(text string) string {
-	return strings.ReplaceAll(text, "msdb.", quoteName(d.name)+".")
+func (o openable) inside(text string) string {
+	return strings.ReplaceAll(text, "msdb.", quoteName(o.name)+".")
 }
 
 // quoteName quotes any name for T-SQL.

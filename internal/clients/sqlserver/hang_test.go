@@ -205,8 +205,8 @@ func TestHungWire(t *testing.T) {
 // slow delays each byte from the server.
 type slow struct{ net.Listener }
 
-func (l slow) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
+func (s slow) Accept() (net.Conn, error) {
+	c, err := s.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}

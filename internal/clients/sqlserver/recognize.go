@@ -30,11 +30,11 @@ func (p *Prober) recognize(i Info) *Error {
 }
 
 // drop closes the present connection.
-func (k *shared) drop() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.line != nil {
-		k.line.end(nil)
+func (s *shared) drop() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.line != nil {
+		s.line.end(nil)
 	}
 }
 

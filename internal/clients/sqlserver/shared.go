@@ -76,10 +76,10 @@ func (p *Prober) Close() error {
 }
 
 // enter waits for the turn. It returns false if the current report takes too long.
-func (k *shared) enter(ctx context.Context) bool {
-	k.mu.Lock()
-	closed := k.closed
-	k.mu.Unlock()
+func (s *shared) enter(ctx context.Context) bool {
+	s.mu.Lock()
+	closed := s.closed
+	s.mu.Unlock()
 	if closed {
 		return false
 	}
@@ -90,7 +90,7 @@ func (k *shared) enter(ctx context.Context) bool {
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
-	case k.turn <- struct{}{}:
+	case s.turn <- struct{}{}:
 		return true
 	case <-timer.C:
 	case <-ctx.Done():
@@ -98,14 +98,14 @@ func (k *shared) enter(ctx context.Context) bool {
 	return false
 }
 
-func (k *shared) leave() { <-k.turn }
+func (s *shared) leave() { <-s.turn }
 
 // talk uses the present connection or a new one. Often only a query shows that a connection is gone. If SQL Server has not begun to answer,
 // the report starts again.
-func (k *shared) talk(ctx context.Context, p *Prober, login func(), query reportFunc) (*attempt, error) {
-	k.mu.Lock()
-	l := k.line
-	k.mu.Unlock()
+func (s *shared) talk(ctx context.Context, p *Prober, login func(), query reportFunc) (*attempt, error) {
+	s.mu.Lock()
+	l := s.line
+	s.mu.Unlock()
 	if l != nil && time.Since(l.attempt.began) < keepLong {
 		if received, err := l.query(ctx, query); err == nil || received || ctx.Err() != nil {
 			return l.attempt, err
@@ -116,13 +116,13 @@ func (k *shared) talk(ctx context.Context, p *Prober, login func(), query report
 	}
 	login()
 	l = p.open(ctx)
-	k.mu.Lock()
-	if k.closed { // in the meantime
+	s.mu.Lock()
+	if s.closed { // in the meantime
 		defer l.end(nil)
 	} else {
-		k.line = l
+		s.line = l
 	}
-	k.mu.Unlock()
+	s.mu.Unlock()
 	_, err := l.query(ctx, query)
 	return l.attempt, err
 }

@@ -335,9 +335,9 @@ type recording struct {
 	into *recorder
 }
 
-func (l *recording) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	return &recordedConn{c, l.into}, err
+func (r *recording) Accept() (net.Conn, error) {
+	c, err := r.Listener.Accept()
+	return &recordedConn{c, r.into}, err
 }
 
 type recordedConn struct {

@@ -221,9 +221,9 @@ func (s *session) space(list []Database, report func(usage, error)) error {
 }
 
 // spaceOf returns the size and use of a database's data files.
-func (s *session) spaceOf(d openable) ([]Space, error) {
-	return all(s, fmt.Sprintf(spaceText, quoteName(d.name)), 3, maxDatabases, func(r *record) Space {
-		return Space{DatabaseID: d.id, FileID: r.number(0), Size: r.number(1) * pageSize, Used: r.number(2) * pageSize}
+func (s *session) spaceOf(o openable) ([]Space, error) {
+	return all(s, fmt.Sprintf(spaceText, quoteName(o.name)), 3, maxDatabases, func(r *record) Space {
+		return Space{DatabaseID: o.id, FileID: r.number(0), Size: r.number(1) * pageSize, Used: r.number(2) * pageSize}
 	})
 }
 

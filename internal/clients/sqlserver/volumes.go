@@ -143,20 +143,20 @@ func newest(seen map[string]volumeReading) []Volume {
 }
 
 // of returns what is known about folders that still exist.
-func (k *volumeReadings) of(files map[string]file) map[string]volumeReading {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (v *volumeReadings) of(files map[string]file) map[string]volumeReading {
+	v.mu.Lock()
+	defer v.mu.Unlock()
 	out := map[string]volumeReading{}
 	for folder := range files {
-		out[folder] = k.all[folder]
+		out[folder] = v.all[folder]
 	}
 	return out
 }
 
-func (k *volumeReadings) keep(all map[string]volumeReading) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.all = all
+func (v *volumeReadings) keep(all map[string]volumeReading) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.all = all
 }
 
 // file is a file of a database that may be opened.

@@ -27,9 +27,9 @@ func vmOf(t *testing.T, h *wmi.Host, group string) string {
 }
 
 // job waits for the end of a job.
-func (s *fixture) job(t *testing.T, h *wmi.Host, id string) wmi.Job {
+func (f *fixture) job(t *testing.T, h *wmi.Host, id string) wmi.Job {
 	t.Helper()
-	s.await(t, func(m *model.Model) bool {
+	f.await(t, func(m *model.Model) bool {
 		return slices.ContainsFunc(m.Jobs, func(j *model.Job) bool { return j.ID == id && !j.Ended.IsZero() })
 	})
 	j, err := h.Job(t.Context(), id)
@@ -50,11 +50,11 @@ func run(t *testing.T, h *wmi.Host, id string) time.Time {
 }
 
 // await waits for a state of the lab.
-func (s *fixture) await(t *testing.T, ok func(*model.Model) bool) {
+func (f *fixture) await(t *testing.T, ok func(*model.Model) bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := s.lab.Await(ctx, ok); err != nil {
+	if err := f.lab.Await(ctx, ok); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -63,17 +63,17 @@ func startLabWith(t *testing.T, o lab.Options) *fixture {
 }
 
 // options returns the options for one host or guest of the lab, with the account READER, OPERATOR or GUEST.
-func (s *fixture) options(name, account string) wmi.Options {
+func (f *fixture) options(name, account string) wmi.Options {
 	return wmi.Options{
-		Name: name, Addresses: []string{s.lab.Address(name)}, Scheme: "basic", Username: s.secrets[account+"_USER"],
-		Password: func() (string, error) { return s.secrets[account+"_PASSWORD"], nil },
-		TLS:      &tls.Config{RootCAs: s.pool},
+		Name: name, Addresses: []string{f.lab.Address(name)}, Scheme: "basic", Username: f.secrets[account+"_USER"],
+		Password: func() (string, error) { return f.secrets[account+"_PASSWORD"], nil },
+		TLS:      &tls.Config{RootCAs: f.pool},
 	}
 }
 
-func (s *fixture) host(t *testing.T, name string) *wmi.Host {
+func (f *fixture) host(t *testing.T, name string) *wmi.Host {
 	t.Helper()
-	h, err := wmi.NewHost(s.options(name, "READER"))
+	h, err := wmi.NewHost(f.options(name, "READER"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,9 +81,9 @@ func (s *fixture) host(t *testing.T, name string) *wmi.Host {
 	return h
 }
 
-func (s *fixture) guest(t *testing.T, name, account string) *wmi.Guest {
+func (f *fixture) guest(t *testing.T, name, account string) *wmi.Guest {
 	t.Helper()
-	g, err := wmi.NewGuest(s.options(name, account))
+	g, err := wmi.NewGuest(f.options(name, account))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,9 +92,9 @@ func (s *fixture) guest(t *testing.T, name, account string) *wmi.Guest {
 }
 
 // inject starts a fault.
-func (s *fixture) inject(t *testing.T, r model.Request) {
+func (f *fixture) inject(t *testing.T, r model.Request) {
 	t.Helper()
-	if _, err := s.lab.Inject(r); err != nil {
+	if _, err := f.lab.Inject(r); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -15,9 +15,9 @@ import (
 )
 
 // operator returns a client with the account for commands.
-func (s *fixture) operator(t *testing.T, name string) *wmi.Host {
+func (f *fixture) operator(t *testing.T, name string) *wmi.Host {
 	t.Helper()
-	h, err := wmi.NewHost(s.options(name, "OPERATOR"))
+	h, err := wmi.NewHost(f.options(name, "OPERATOR"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,9 +92,9 @@ func TestLabMoves(t *testing.T) {
 	}
 }
 
-func testMoves(t *testing.T, s *fixture) {
-	h := s.operator(t, "HV2")
-	if _, err := s.host(t, "HV2").MoveGroup(t.Context(), "SQL01", "HV2", wmi.VMLiveMigration, time.Time{}); wmi.Reason(err) != dial.Permission {
+func testMoves(t *testing.T, f *fixture) {
+	h := f.operator(t, "HV2")
+	if _, err := f.host(t, "HV2").MoveGroup(t.Context(), "SQL01", "HV2", wmi.VMLiveMigration, time.Time{}); wmi.Reason(err) != dial.Permission {
 		t.Errorf("MoveGroup by the reader = %v, want permission", err)
 	}
 	if o, err := h.MoveGroup(t.Context(), "SQL01", "", wmi.VMLiveMigration, time.Time{}); err == nil || o.Sent {
@@ -129,7 +129,7 @@ func testMoves(t *testing.T, s *fixture) {
 	await(t, "group", group, func(g wmi.Group) bool {
 		return g.Owner == "HV2" && g.State == wmi.GroupOnline && g.PersistentState
 	})
-	c := s.lab.Counters().VMs["SQL01"]
+	c := f.lab.Counters().VMs["SQL01"]
 	if len(c.Moved) != 1 || len(c.FailoversByCluster) != 0 || len(c.ServiceStarts) != 0 {
 		t.Errorf("counters = %+v, want one move, no failover and no start of a service: it was saved and resumed", c)
 	}

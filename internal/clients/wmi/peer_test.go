@@ -139,12 +139,12 @@ type counting struct {
 	count *atomic.Int32
 }
 
-func (l counting) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
+func (c counting) Accept() (net.Conn, error) {
+	conn, err := c.Listener.Accept()
 	if err == nil {
-		l.count.Add(1)
+		c.count.Add(1)
 	}
-	return c, err
+	return conn, err
 }
 
 // options returns options that the peer accepts.

@@ -8,10 +8,10 @@ import (
 )
 
 // asked returns the WMI queries of all machines during f.
-func (s *fixture) asked(f func()) meter.Count {
-	before := s.lab.Usage()
-	f()
-	return s.lab.Usage().Since(before).Sum(meter.Key{Kind: meter.WMI})
+func (f *fixture) asked(ask func()) meter.Count {
+	before := f.lab.Usage()
+	ask()
+	return f.lab.Usage().Since(before).Sum(meter.Key{Kind: meter.WMI})
 }
 
 // TestLabOneVMIsReadByKey: the host builds no object of another VM, and each query is one round trip.

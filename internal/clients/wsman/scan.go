@@ -52,228 +52,228 @@ type scanner struct {
 var errSyntax = errors.New("malformed XML")
 
 // fail returns an error with the position.
-func (x *scanner) fail(format string, args ...any) error {
-	return fmt.Errorf("%w at byte %d: %s", errSyntax, x.pos, fmt.Sprintf(format, args...))
+func (s *scanner) fail(format string, args ...any) error {
+	return fmt.Errorf("%w at byte %d: %s", errSyntax, s.pos, fmt.Sprintf(format, args...))
 }
 
 // next reads up to the next start, end or text. It skips comments and processing instructions, but not white space between
 // elements.
-func (x *scanner) next() (kind, error) {
-	if x.pending {
-		x.pending = false
-		x.close()
+func (s *scanner) next() (kind, error) {
+	if s.pending {
+		s.pending = false
+		s.close()
 		return end, nil
 	}
-	for x.pos < len(x.src) {
-		if x.src[x.pos] != '<' {
-			return x.characters()
+	for s.pos < len(s.src) {
+		if s.src[s.pos] != '<' {
+			return s.characters()
 		}
-		rest := x.src[x.pos+1:]
+		rest := s.src[s.pos+1:]
 		switch {
 		case strings.HasPrefix(rest, "/"):
-			return x.endTag()
+			return s.endTag()
 		case strings.HasPrefix(rest, "!--"):
-			if err := x.skip("<!--", "-->"); err != nil {
+			if err := s.skip("<!--", "-->"); err != nil {
 				return eof, err
 			}
 		case strings.HasPrefix(rest, "![CDATA["):
-			return x.cdata()
+			return s.cdata()
 		case strings.HasPrefix(rest, "!"):
-			return eof, x.fail("document types are not supported")
+			return eof, s.fail("document types are not supported")
 		case strings.HasPrefix(rest, "?"):
-			if err := x.skip("<?", "?>"); err != nil {
+			if err := s.skip("<?", "?>"); err != nil {
 				return eof, err
 			}
 		default:
-			return x.startTag()
+			return s.startTag()
 		}
 	}
-	if len(x.open) > 0 {
-		return eof, x.fail("element %s is not closed", x.open[len(x.open)-1])
+	if len(s.open) > 0 {
+		return eof, s.fail("element %s is not closed", s.open[len(s.open)-1])
 	}
 	return eof, nil
 }
 
 // skip skips everything from one marker to the other, including both.
-func (x *scanner) skip(from, to string) error {
-	i := strings.Index(x.src[x.pos+len(from):], to)
+func (s *scanner) skip(from, to string) error {
+	i := strings.Index(s.src[s.pos+len(from):], to)
 	if i < 0 {
-		return x.fail("%s without %s", from, to)
+		return s.fail("%s without %s", from, to)
 	}
-	x.pos += len(from) + i + len(to)
+	s.pos += len(from) + i + len(to)
 	return nil
 }
 
 // cdata returns a CDATA section as text.
-func (x *scanner) cdata() (kind, error) {
+func (s *scanner) cdata() (kind, error) {
 	const from, to = "<![CDATA[", "]]>"
-	if len(x.open) == 0 {
-		return eof, x.fail("text outside the envelope")
+	if len(s.open) == 0 {
+		return eof, s.fail("text outside the envelope")
 	}
-	begin := x.pos + len(from)
-	if err := x.skip(from, to); err != nil {
+	begin := s.pos + len(from)
+	if err := s.skip(from, to); err != nil {
 		return eof, err
 	}
-	x.chars = newlines(x.src[begin : x.pos-len(to)])
+	s.chars = newlines(s.src[begin : s.pos-len(to)])
 	return text, nil
 }
 
 // characters returns the text up to the next tag.
-func (x *scanner) characters() (kind, error) {
-	i := strings.IndexByte(x.src[x.pos:], '<')
+func (s *scanner) characters() (kind, error) {
+	i := strings.IndexByte(s.src[s.pos:], '<')
 	if i < 0 {
-		i = len(x.src) - x.pos
+		i = len(s.src) - s.pos
 	}
-	raw := x.src[x.pos : x.pos+i]
-	if len(x.open) == 0 {
+	raw := s.src[s.pos : s.pos+i]
+	if len(s.open) == 0 {
 		if strings.Trim(raw, " \t\r\n") != "" {
-			return eof, x.fail("text outside the envelope")
+			return eof, s.fail("text outside the envelope")
 		}
-		x.pos += i
-		return x.next()
+		s.pos += i
+		return s.next()
 	}
-	s, err := x.resolve(raw)
+	resolved, err := s.resolve(raw)
 	if err != nil {
 		return eof, err
 	}
-	x.pos += i
-	x.chars = s
+	s.pos += i
+	s.chars = resolved
 	return text, nil
 }
 
 // startTag reads <name attributes> or <name attributes/>.
-func (x *scanner) startTag() (kind, error) {
-	if len(x.open) == 0 && x.local != "" {
-		return eof, x.fail("a second root element")
+func (s *scanner) startTag() (kind, error) {
+	if len(s.open) == 0 && s.local != "" {
+		return eof, s.fail("a second root element")
 	}
-	if len(x.open) == maxDepth {
-		return eof, x.fail("elements nest deeper than %d", maxDepth)
+	if len(s.open) == maxDepth {
+		return eof, s.fail("elements nest deeper than %d", maxDepth)
 	}
-	x.pos++
-	raw, err := x.name()
+	s.pos++
+	raw, err := s.name()
 	if err != nil {
 		return eof, err
 	}
-	x.open = append(x.open, raw)
-	x.attrs = x.attrs[:0]
+	s.open = append(s.open, raw)
+	s.attrs = s.attrs[:0]
 	for {
-		blank := x.spaces()
-		if x.pos == len(x.src) {
-			return eof, x.fail("element %s is cut off", raw)
+		blank := s.spaces()
+		if s.pos == len(s.src) {
+			return eof, s.fail("element %s is cut off", raw)
 		}
-		switch x.src[x.pos] {
+		switch s.src[s.pos] {
 		case '>':
-			x.pos++
-			return start, x.enter(raw)
+			s.pos++
+			return start, s.enter(raw)
 		case '/':
-			if !strings.HasPrefix(x.src[x.pos:], "/>") {
-				return eof, x.fail("want /> in element %s", raw)
+			if !strings.HasPrefix(s.src[s.pos:], "/>") {
+				return eof, s.fail("want /> in element %s", raw)
 			}
-			x.pos += 2
-			x.pending = true
-			return start, x.enter(raw)
+			s.pos += 2
+			s.pending = true
+			return start, s.enter(raw)
 		}
 		if !blank {
-			return eof, x.fail("no space before the next attribute of %s", raw)
+			return eof, s.fail("no space before the next attribute of %s", raw)
 		}
-		if err := x.attribute(); err != nil {
+		if err := s.attribute(); err != nil {
 			return eof, err
 		}
 	}
 }
 
 // attribute reads name="value". A namespace declaration applies at once.
-func (x *scanner) attribute() error {
-	raw, err := x.name()
+func (s *scanner) attribute() error {
+	raw, err := s.name()
 	if err != nil {
 		return err
 	}
-	x.spaces()
-	if x.pos == len(x.src) || x.src[x.pos] != '=' {
-		return x.fail("attribute %s has no value", raw)
+	s.spaces()
+	if s.pos == len(s.src) || s.src[s.pos] != '=' {
+		return s.fail("attribute %s has no value", raw)
 	}
-	x.pos++
-	x.spaces()
-	if x.pos == len(x.src) || (x.src[x.pos] != '"' && x.src[x.pos] != '\'') {
-		return x.fail("value of attribute %s is not quoted", raw)
+	s.pos++
+	s.spaces()
+	if s.pos == len(s.src) || (s.src[s.pos] != '"' && s.src[s.pos] != '\'') {
+		return s.fail("value of attribute %s is not quoted", raw)
 	}
-	quote := x.src[x.pos]
-	x.pos++
-	i := strings.IndexByte(x.src[x.pos:], quote)
+	quote := s.src[s.pos]
+	s.pos++
+	i := strings.IndexByte(s.src[s.pos:], quote)
 	if i < 0 {
-		return x.fail("value of attribute %s is not closed", raw)
+		return s.fail("value of attribute %s is not closed", raw)
 	}
-	value := x.src[x.pos : x.pos+i]
+	value := s.src[s.pos : s.pos+i]
 	if strings.IndexByte(value, '<') >= 0 {
-		return x.fail("value of attribute %s contains <", raw)
+		return s.fail("value of attribute %s contains <", raw)
 	}
-	x.pos += i + 1
+	s.pos += i + 1
 	prefix, local := split(raw)
 	if prefix == "xmlns" || (prefix == "" && local == "xmlns") {
-		uri, err := x.resolve(value)
+		uri, err := s.resolve(value)
 		if err != nil {
 			return err
 		}
 		if prefix == "" {
 			local = ""
 		}
-		x.bindings = append(x.bindings, binding{local, uri, len(x.open)})
+		s.bindings = append(s.bindings, binding{local, uri, len(s.open)})
 		return nil
 	}
-	x.attrs = append(x.attrs, attr{prefix, local, value})
+	s.attrs = append(s.attrs, attr{prefix, local, value})
 	return nil
 }
 
 // enter resolves the name of the element that was just opened.
-func (x *scanner) enter(raw string) error {
+func (s *scanner) enter(raw string) error {
 	prefix, local := split(raw)
-	uri, ok := x.lookup(prefix)
+	uri, ok := s.lookup(prefix)
 	if !ok {
-		return x.fail("prefix %s is not declared", prefix)
+		return s.fail("prefix %s is not declared", prefix)
 	}
-	x.space, x.local = uri, local
+	s.space, s.local = uri, local
 	return nil
 }
 
 // endTag reads </name>, which must match the innermost element.
-func (x *scanner) endTag() (kind, error) {
-	if len(x.open) == 0 {
-		return eof, x.fail("end tag without an element")
+func (s *scanner) endTag() (kind, error) {
+	if len(s.open) == 0 {
+		return eof, s.fail("end tag without an element")
 	}
-	raw := x.open[len(x.open)-1]
-	if !strings.HasPrefix(x.src[x.pos+2:], raw) {
-		return eof, x.fail("expected the end of element %s", raw)
+	raw := s.open[len(s.open)-1]
+	if !strings.HasPrefix(s.src[s.pos+2:], raw) {
+		return eof, s.fail("expected the end of element %s", raw)
 	}
-	x.pos += 2 + len(raw)
-	x.spaces()
-	if x.pos == len(x.src) || x.src[x.pos] != '>' {
-		return eof, x.fail("expected the end of element %s", raw)
+	s.pos += 2 + len(raw)
+	s.spaces()
+	if s.pos == len(s.src) || s.src[s.pos] != '>' {
+		return eof, s.fail("expected the end of element %s", raw)
 	}
-	x.pos++
-	x.close()
+	s.pos++
+	s.close()
 	return end, nil
 }
 
 // close leaves the innermost element and its namespaces.
-func (x *scanner) close() {
-	raw := x.open[len(x.open)-1]
+func (s *scanner) close() {
+	raw := s.open[len(s.open)-1]
 	prefix, local := split(raw)
-	x.space, _ = x.lookup(prefix)
-	x.local = local
-	depth := len(x.open)
-	x.open = x.open[:depth-1]
-	n := len(x.bindings)
-	for n > 0 && x.bindings[n-1].depth == depth {
+	s.space, _ = s.lookup(prefix)
+	s.local = local
+	depth := len(s.open)
+	s.open = s.open[:depth-1]
+	n := len(s.bindings)
+	for n > 0 && s.bindings[n-1].depth == depth {
 		n--
 	}
-	x.bindings = x.bindings[:n]
+	s.bindings = s.bindings[:n]
 }
 
 // lookup returns the namespace of a prefix. The empty prefix has none by default.
-func (x *scanner) lookup(prefix string) (string, bool) {
-	for i := len(x.bindings) - 1; i >= 0; i-- {
-		if x.bindings[i].prefix == prefix {
-			return x.bindings[i].uri, true
+func (s *scanner) lookup(prefix string) (string, bool) {
+	for i := len(s.bindings) - 1; i >= 0; i-- {
+		if s.bindings[i].prefix == prefix {
+			return s.bindings[i].uri, true
 		}
 	}
 	if prefix == "xml" {
@@ -283,19 +283,19 @@ func (x *scanner) lookup(prefix string) (string, bool) {
 }
 
 // attr returns the value of an attribute of the current element. The namespace "" means no prefix.
-func (x *scanner) attr(space, local string) (string, bool) {
-	for _, a := range x.attrs {
+func (s *scanner) attr(space, local string) (string, bool) {
+	for _, a := range s.attrs {
 		if a.local != local {
 			continue
 		}
 		uri := ""
 		if a.prefix != "" {
-			uri, _ = x.lookup(a.prefix)
+			uri, _ = s.lookup(a.prefix)
 		}
 		if uri != space {
 			continue
 		}
-		v, err := x.resolve(a.raw)
+		v, err := s.resolve(a.raw)
 		if err != nil {
 			return "", false
 		}
@@ -305,16 +305,16 @@ func (x *scanner) attr(space, local string) (string, bool) {
 }
 
 // name reads a name with its prefix.
-func (x *scanner) name() (string, error) {
-	begin := x.pos
-	for x.pos < len(x.src) && nameByte(x.src[x.pos]) {
-		x.pos++
+func (s *scanner) name() (string, error) {
+	begin := s.pos
+	for s.pos < len(s.src) && nameByte(s.src[s.pos]) {
+		s.pos++
 	}
-	raw := x.src[begin:x.pos]
+	raw := s.src[begin:s.pos]
 	prefix, local := split(raw)
 	if local == "" || strings.Contains(local, ":") || (prefix == "" && strings.HasPrefix(raw, ":")) ||
 		!nameStart(local[0]) || (prefix != "" && !nameStart(prefix[0])) {
-		return "", x.fail("%q is not a name", raw)
+		return "", s.fail("%q is not a name", raw)
 	}
 	return raw, nil
 }
@@ -331,12 +331,12 @@ func nameStart(b byte) bool {
 }
 
 // spaces skips white space and reports whether there was any.
-func (x *scanner) spaces() bool {
-	begin := x.pos
-	for x.pos < len(x.src) && strings.IndexByte(" \t\r\n", x.src[x.pos]) >= 0 {
-		x.pos++
+func (s *scanner) spaces() bool {
+	begin := s.pos
+	for s.pos < len(s.src) && strings.IndexByte(" \t\r\n", s.src[s.pos]) >= 0 {
+		s.pos++
 	}
-	return x.pos > begin
+	return s.pos > begin
 }
 
 // split splits a name into prefix and local name.
@@ -356,30 +356,30 @@ func newlines(s string) string {
 }
 
 // resolve replaces the entities in s.
-func (x *scanner) resolve(s string) (string, error) {
-	s = newlines(s)
-	i := strings.IndexByte(s, '&')
+func (s *scanner) resolve(text string) (string, error) {
+	text = newlines(text)
+	i := strings.IndexByte(text, '&')
 	if i < 0 {
-		return s, nil
+		return text, nil
 	}
 	var b strings.Builder
-	b.Grow(len(s))
+	b.Grow(len(text))
 	for i >= 0 {
-		b.WriteString(s[:i])
-		s = s[i+1:]
-		j := strings.IndexByte(s, ';')
+		b.WriteString(text[:i])
+		text = text[i+1:]
+		j := strings.IndexByte(text, ';')
 		if j < 0 {
-			return "", x.fail("entity without an end")
+			return "", s.fail("entity without an end")
 		}
-		r, ok := entity(s[:j])
+		r, ok := entity(text[:j])
 		if !ok {
-			return "", x.fail("unknown entity &%.20s;", s[:j])
+			return "", s.fail("unknown entity &%.20s;", text[:j])
 		}
 		b.WriteRune(r)
-		s = s[j+1:]
-		i = strings.IndexByte(s, '&')
+		text = text[j+1:]
+		i = strings.IndexByte(text, '&')
 	}
-	b.WriteString(s)
+	b.WriteString(text)
 	return b.String(), nil
 }
 

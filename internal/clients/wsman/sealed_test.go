@@ -68,28 +68,28 @@ func newTampered(t *testing.T, a *sspi.Acceptor) *tampered {
 	return m
 }
 
-func (m *tampered) serve(w http.ResponseWriter, r *http.Request) {
+func (t *tampered) serve(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return
 	}
 	l, _ := r.Context().Value(handshakeKey{}).(*line)
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	a := answer{status: http.StatusOK}
 	if _, token, ok := strings.Cut(r.Header.Get("Authorization"), " "); ok {
-		m.logins++
+		t.logins++
 		raw, _ := base64.StdEncoding.DecodeString(token)
 		reply, _ := l.handshake.Accept(raw)
 		w.Header().Set("WWW-Authenticate", strings.TrimSpace("Negotiate "+base64.StdEncoding.EncodeToString(reply)))
 		if l.handshake.User() == "" {
 			a.status = http.StatusUnauthorized
-			if m.terse {
+			if t.terse {
 				w.Header().Set("WWW-Authenticate", "Negotiate")
 			}
 		}
-		if m.login != nil {
-			a = m.login(a)
+		if t.login != nil {
+			a = t.login(a)
 		}
 	} else {
 		text, err := seal.Read(l.handshake.Sealer(), r.Header.Get("Content-Type"), body)
@@ -97,15 +97,15 @@ func (m *tampered) serve(w http.ResponseWriter, r *http.Request) {
 			w.WriteHeader(http.StatusBadRequest)
 			return
 		}
-		m.texts = append(m.texts, string(text))
-		if m.skip {
-			m.skip = false
+		t.texts = append(t.texts, string(text))
+		if t.skip {
+			t.skip = false
 			_, _, _ = l.handshake.Sealer().Seal([]byte("lost"))
 		}
 		a.contentType, a.body, _ = seal.Write(l.handshake.Sealer(), seal.Negotiate, []byte(identified))
 		sealed := a.body
-		if m.tamper != nil {
-			a = m.tamper(body, answer{a.status, a.contentType, slices.Clone(a.body)})
+		if t.tamper != nil {
+			a = t.tamper(body, answer{a.status, a.contentType, slices.Clone(a.body)})
 		}
 		if a.body == nil {
 			a.body = l.last // the previous response
@@ -118,17 +118,17 @@ func (m *tampered) serve(w http.ResponseWriter, r *http.Request) {
 }
 
 // set changes the attack.
-func (m *tampered) set(do func(*tampered)) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	do(m)
+func (t *tampered) set(do func(*tampered)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	do(t)
 }
 
 // asked returns the number of decrypted requests and of login tokens.
-func (m *tampered) asked() (messages, logins int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return len(m.texts), m.logins
+func (t *tampered) asked() (messages, logins int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.texts), t.logins
 }
 
 // clientsOf returns, for each scheme that works over HTTP, a function that creates a server and its client.

@@ -258,13 +258,13 @@ func (o *Options) rows(s drill.Scenario, table []drill.Expected) []setting {
 
 // represents reports whether a row is its class' on the real clock: one scenario of each class, in today's era, and the
 // plainest of those in which nothing is wrong with SQL Server.
-func represents(c setting) bool {
+func represents(s setting) bool {
 	ofClass := map[string]string{
 		"service": serviceCrash, "hang": "sql-hang", "guest": "guest-crash", "network": "lan-board", "host": powerOff,
 		"storage": "volume-lost", "resource": "guest-starved", "internal": "sql-internal", "database": "database-suspect",
 		"": "monitor-password",
 	}
-	return c.Era == drill.EraToday && ofClass[c.Scenario.Class] == c.Scenario.Name
+	return s.Era == drill.EraToday && ofClass[s.Scenario.Class] == s.Scenario.Name
 }
 
 // The scenarios of the white paper's measurement, and of the fault that it found in itself: two failovers.
@@ -280,7 +280,7 @@ func (o *Options) as2010(out io.Writer, plan []setting, r drill.Report) error {
 	both := r
 	both.Trials, both.Parameters = nil, append(slices.Clip(r.Parameters), of2010s())
 	for _, name := range []string{serviceCrash, powerOff} {
-		i := slices.IndexFunc(plan, func(c setting) bool { return c.Scenario.Name == name && c.monitored() })
+		i := slices.IndexFunc(plan, func(s setting) bool { return s.Scenario.Name == name && s.monitored() })
 		if i < 0 {
 			continue
 		}

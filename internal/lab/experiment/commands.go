@@ -36,35 +36,35 @@ type Commands struct {
 }
 
 // Play returns the trials that were played; the error says why others are missing.
-func (o Commands) Play(ctx context.Context) ([]drill.Trial, error) {
-	s, err := drill.ScenarioNamed(o.Scenario)
+func (c Commands) Play(ctx context.Context) ([]drill.Trial, error) {
+	s, err := drill.ScenarioNamed(c.Scenario)
 	if err != nil {
 		return nil, err
 	}
-	s.Overrides.Alone, s.Overrides.WindowsRestarts = true, o.WindowsRestarts
+	s.Overrides.Alone, s.Overrides.WindowsRestarts = true, c.WindowsRestarts
 	// The moments are uniform over the longest interval between two looks.
-	c, within := setting{
-		Configuration: drill.MonitoredHostCluster, Era: o.Era, Clock: o.Clock, Profile: model.Quick(),
-		measured: true, toCommand: true, speed: o.Speed, delays: o.Delays,
+	setup, within := setting{
+		Configuration: drill.MonitoredHostCluster, Era: c.Era, Clock: c.Clock, Profile: model.Quick(),
+		measured: true, toCommand: true, speed: c.Speed, delays: c.Delays,
 	}, 15*time.Second
-	if o.Clock == drill.VirtualClock {
-		c.Profile, within = model.Paper(), time.Minute
+	if c.Clock == drill.VirtualClock {
+		setup.Profile, within = model.Paper(), time.Minute
 	}
-	random := rand.New(rand.NewPCG(o.Seed, 0)) // a moment, not a secret
+	random := rand.New(rand.NewPCG(c.Seed, 0)) // a moment, not a secret
 	var plan []setting
-	for n := range o.Trials {
-		c.Scenario, c.Repetition = s, n+1
-		c.Scenario.Steps = slices.Clone(s.Steps)
+	for n := range c.Trials {
+		setup.Scenario, setup.Repetition = s, n+1
+		setup.Scenario.Steps = slices.Clone(s.Steps)
 		wait := time.Duration(random.Int64N(int64(within)))
-		for i := range c.Scenario.Steps {
-			c.Scenario.Steps[i].At += wait
+		for i := range setup.Scenario.Steps {
+			setup.Scenario.Steps[i].At += wait
 		}
-		c.seed = random.Uint64()
-		plan = append(plan, c)
+		setup.seed = random.Uint64()
+		plan = append(plan, setup)
 	}
-	trials, err := playAll(ctx, plan, &real{dir: o.Dir, programs: o.Programs, etcd: o.Etcd}, newProgress(o.Out, plan))
+	trials, err := playAll(ctx, plan, &real{dir: c.Dir, programs: c.Programs, etcd: c.Etcd}, newProgress(c.Out, plan))
 	if err != nil {
-		err = fmt.Errorf("%d of %d trials: %w", len(trials), o.Trials, err)
+		err = fmt.Errorf("%d of %d trials: %w", len(trials), c.Trials, err)
 	}
 	return trials, err
 }

@@ -65,15 +65,15 @@ func twoActs() (plot, error) {
 }
 
 // plotOf is a plot with one act, on the cluster for which its result is expected.
-func plotOf(c setting, err error) (plot, error) {
+func plotOf(s setting, err error) (plot, error) {
 	if err != nil {
 		return plot{}, err
 	}
-	spec, err := clusterOf(c.Scenario, c.Configuration, c.Era, c.Profile)
-	if err == nil && c.cluster != nil {
-		spec = c.cluster(spec)
+	spec, err := clusterOf(s.Scenario, s.Configuration, s.Era, s.Profile)
+	if err == nil && s.cluster != nil {
+		spec = s.cluster(spec)
 	}
-	return plot{acts: []act{c}, spec: spec, policy: c.Scenario.Policy}, err
+	return plot{acts: []act{s}, spec: spec, policy: s.Scenario.Policy}, err
 }
 
 // settingOf is the trial of one of demoFaults, on today's cluster.
@@ -109,12 +109,12 @@ func settingOf(fault, policy string) (setting, error) {
 	return c, nil
 }
 
-func (c setting) summary() (fault, victim string, expected drill.Row) {
-	return fmt.Sprintf("%s (%s)", c.Scenario.Title, c.Scenario.Victim.VM), "SQL Server", c.Expected.Row
+func (s setting) summary() (fault, victim string, expected drill.Row) {
+	return fmt.Sprintf("%s (%s)", s.Scenario.Title, s.Scenario.Victim.VM), "SQL Server", s.Expected.Row
 }
 
-func (c setting) run(ctx context.Context, s *stack.Stage, each func(drill.Moment)) (drill.Trial, error) {
-	return (&course{setting: c, lab: s.Lab, chain: &s.Endpoints, config: s.Config, spec: model.Default(c.Profile), each: each}).play(ctx)
+func (s setting) run(ctx context.Context, stage *stack.Stage, each func(drill.Moment)) (drill.Trial, error) {
+	return (&course{setting: s, lab: stage.Lab, chain: &stage.Endpoints, config: stage.Config, spec: model.Default(s.Profile), each: each}).play(ctx)
 }
 
 // expectation says in words how a fault of the demo ends, and why.

@@ -62,17 +62,17 @@ type setting struct {
 }
 
 // describe says in which world a trial was played.
-func (c setting) describe(t *drill.Trial, clock string) {
+func (s setting) describe(t *drill.Trial, clock string) {
 	ladder := "default"
-	if c.Scenario.Policy != drill.DefaultPolicy {
-		ladder = c.Scenario.Policy
+	if s.Scenario.Policy != drill.DefaultPolicy {
+		ladder = s.Scenario.Policy
 	}
-	if c.Configuration != drill.MonitoredHostCluster {
+	if s.Configuration != drill.MonitoredHostCluster {
 		ladder = ""
 	}
-	if c.name != "" {
-		ladder = c.name
+	if s.name != "" {
+		ladder = s.name
 	}
-	t.Configuration, t.Scenario, t.Title, t.Class = c.Configuration, c.Scenario.Name, c.Scenario.Title, c.Scenario.Class
-	t.Era, t.Clock, t.Repetition, t.Ladder = c.Era, clock, c.Repetition, ladder
+	t.Configuration, t.Scenario, t.Title, t.Class = s.Configuration, s.Scenario.Name, s.Scenario.Title, s.Scenario.Class
+	t.Era, t.Clock, t.Repetition, t.Ladder = s.Era, clock, s.Repetition, ladder
 }

@@ -27,7 +27,7 @@ type observer struct {
 	all       all
 }
 
-func newObserver(c setting) *observer { return &observer{setting: c} }
+func newObserver(s setting) *observer { return &observer{setting: s} }
 
 // begin starts the trial's clock.
 func (o *observer) begin(at time.Time) {

@@ -15,7 +15,7 @@ import (
 const abreast = 4
 
 // monitored reports whether a receiver is there.
-func (c setting) monitored() bool { return c.Configuration == drill.MonitoredHostCluster }
+func (s setting) monitored() bool { return s.Configuration == drill.MonitoredHostCluster }
 
 // playAll plays the trials in their order and returns those that were played, in that order. Those in virtual time run one
 // after the other, those on the real clock without a receiver several at once, those through the whole chain alone. It ends
@@ -98,28 +98,28 @@ func newProgress(out io.Writer, plan []setting) *progress {
 }
 
 // expectedTime is about how long a trial takes.
-func expectedTime(c setting) time.Duration {
-	if c.Clock == drill.VirtualClock {
+func expectedTime(s setting) time.Duration {
+	if s.Clock == drill.VirtualClock {
 		return 150 * time.Millisecond
 	}
 	d := 45 * time.Second
-	if c.Expected != nil {
-		d = max(d, c.Expected.Limit/2)
+	if s.Expected != nil {
+		d = max(d, s.Expected.Limit/2)
 	}
-	if c.monitored() && !c.measured {
+	if s.monitored() && !s.measured {
 		return d + 30*time.Second
 	}
 	return d / abreast
 }
 
-func (p *progress) begins(c setting) {
+func (p *progress) begins(s setting) {
 	fmt.Fprintf(p.out, "\n%s (%s, era %s, profile %s, trial %d, with the real programs). Times count from the fault.\n",
-		c.Scenario.Title, c.Configuration, c.Era, c.Profile.Name, c.Repetition)
+		s.Scenario.Title, s.Configuration, s.Era, s.Profile.Name, s.Repetition)
 }
 
-func (p *progress) done(c setting, t drill.Trial) {
+func (p *progress) done(s setting, t drill.Trial) {
 	p.n++
-	p.left -= expectedTime(c)
+	p.left -= expectedTime(s)
 	text := t.Outcome
 	if t.SQLDownSeconds != nil {
 		text += fmt.Sprintf(", down %.1f s", *t.SQLDownSeconds)
@@ -127,9 +127,9 @@ func (p *progress) done(c setting, t drill.Trial) {
 	switch {
 	case len(t.Failures) > 0:
 		text += "; UNEXPECTED: " + strings.Join(t.Failures, "; ")
-	case c.Expected != nil:
+	case s.Expected != nil:
 		text += "; as expected"
 	}
-	fmt.Fprintf(p.out, "[%3d/%d] %-7s %-26s %-23s %-6s  %s. About %s left.\n", p.n, p.total, c.Clock, c.Scenario.Name, c.Configuration,
-		c.Era, text, p.left.Round(time.Second))
+	fmt.Fprintf(p.out, "[%3d/%d] %-7s %-26s %-23s %-6s  %s. About %s left.\n", p.n, p.total, s.Clock, s.Scenario.Name, s.Configuration,
+		s.Era, text, p.left.Round(time.Second))
 }

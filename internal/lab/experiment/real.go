@@ -73,23 +73,23 @@ func playable(s drill.Scenario, e *drill.Expected, p model.Profile) string {
 }
 
 // play plays one trial, and judges it where something is expected of it.
-func (r *real) play(ctx context.Context, c setting) (drill.Trial, error) {
-	spec, err := clusterOf(c.Scenario, c.Configuration, c.Era, c.Profile)
+func (r *real) play(ctx context.Context, s setting) (drill.Trial, error) {
+	spec, err := clusterOf(s.Scenario, s.Configuration, s.Era, s.Profile)
 	if err != nil {
 		return drill.Trial{}, err
 	}
-	if c.cluster != nil {
-		spec = c.cluster(spec)
+	if s.cluster != nil {
+		spec = s.cluster(spec)
 	}
 	spec.Stealth = true // as Windows is installed
-	dir := filepath.Join(r.dir, "trials", strings.Join([]string{c.Scenario.Name, c.Configuration, c.Era, fmt.Sprint(c.Repetition)}, "."))
+	dir := filepath.Join(r.dir, "trials", strings.Join([]string{s.Scenario.Name, s.Configuration, s.Era, fmt.Sprint(s.Repetition)}, "."))
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return drill.Trial{}, err
 	}
-	if c.Configuration == drill.MonitoredHostCluster {
-		return r.monitored(ctx, c, spec, dir)
+	if s.Configuration == drill.MonitoredHostCluster {
+		return r.monitored(ctx, s, spec, dir)
 	}
-	return r.alone(ctx, c, spec, dir)
+	return r.alone(ctx, s, spec, dir)
 }
 
 // monitored plays through the whole chain.
@@ -132,7 +132,7 @@ func (r *real) monitored(ctx context.Context, c setting, spec model.Spec, dir st
 }
 
 // alone plays on the lab's servers, with the load client and nobody else.
-func (r *real) alone(ctx context.Context, c setting, spec model.Spec, dir string) (_ drill.Trial, err error) {
+func (r *real) alone(ctx context.Context, s setting, spec model.Spec, dir string) (_ drill.Trial, err error) {
 	l, err := lab.Start(lab.Options{Spec: spec, Dir: dir, Logger: log.NewNopLogger()})
 	if err != nil {
 		return drill.Trial{}, err
@@ -146,7 +146,7 @@ func (r *real) alone(ctx context.Context, c setting, spec model.Spec, dir string
 	if err != nil {
 		return drill.Trial{}, err
 	}
-	return (&course{setting: c, lab: l, config: cfg, spec: spec}).play(ctx)
+	return (&course{setting: s, lab: l, config: cfg, spec: spec}).play(ctx)
 }
 
 // course is one trial on the real clock. It has one goroutine beside the load's.

@@ -89,10 +89,10 @@ func (r *receiver2010) restart(m *model.Model) time.Duration {
 }
 
 // of2010 is a setting in which the receiver of 2010 stands where ours would.
-func of2010(c setting) setting {
-	phase := time.Duration(c.Repetition*23%60) * time.Second
-	r := &receiver2010{vm: c.Scenario.Victim.VM, phase: phase}
-	c.actor, c.name, c.Expected = r.act, named2010, nil
-	c.Era, c.Configuration = drill.Era2008R2, drill.MonitoredHostCluster
-	return c
+func of2010(s setting) setting {
+	phase := time.Duration(s.Repetition*23%60) * time.Second
+	r := &receiver2010{vm: s.Scenario.Victim.VM, phase: phase}
+	s.actor, s.name, s.Expected = r.act, named2010, nil
+	s.Era, s.Configuration = drill.Era2008R2, drill.MonitoredHostCluster
+	return s
 }

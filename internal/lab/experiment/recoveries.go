@@ -16,7 +16,7 @@ const recoveryLimit = 5 * time.Minute
 // Recover plays a hang, a dead guest and a failover by Hypervigil to their ends, at the same time and each Trials times. It ignores
 // Scenario, Era and Clock. A trial has a failure if it does not end as expected.yml says, or if there is a false alarm. With vms above 0,
 // the cluster has so many VMs.
-func (o Commands) Recover(ctx context.Context, vms int) ([]drill.Trial, error) {
+func (c Commands) Recover(ctx context.Context, vms int) ([]drill.Trial, error) {
 	table, err := drill.Table()
 	if err != nil {
 		return nil, err
@@ -31,19 +31,19 @@ func (o Commands) Recover(ctx context.Context, vms int) ([]drill.Trial, error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, c := range (&Options{Configurations: []string{drill.MonitoredHostCluster}, Eras: []string{fault.era}}).rows(s, table) {
-			c.Clock, c.Profile, c.measured, c.speed, c.delays = drill.RealClock, model.Quick(), true, o.Speed, o.Delays
-			c.Expected.Limit = recoveryLimit
+		for _, setup := range (&Options{Configurations: []string{drill.MonitoredHostCluster}, Eras: []string{fault.era}}).rows(s, table) {
+			setup.Clock, setup.Profile, setup.measured, setup.speed, setup.delays = drill.RealClock, model.Quick(), true, c.Speed, c.Delays
+			setup.Expected.Limit = recoveryLimit
 			if vms > 0 {
-				c.cluster = func(spec model.Spec) model.Spec { return crowded(spec, s, vms) }
+				setup.cluster = func(spec model.Spec) model.Spec { return crowded(spec, s, vms) }
 			}
-			for n := range o.Trials {
-				c.Repetition, c.seed = n+1, o.Seed+uint64(len(plan))
-				plan = append(plan, c)
+			for n := range c.Trials {
+				setup.Repetition, setup.seed = n+1, c.Seed+uint64(len(plan))
+				plan = append(plan, setup)
 			}
 		}
 	}
-	return playAll(ctx, plan, &real{dir: o.Dir, programs: o.Programs}, newProgress(o.Out, plan))
+	return playAll(ctx, plan, &real{dir: c.Dir, programs: c.Programs}, newProgress(c.Out, plan))
 }
 
 // crowded returns a cluster with so many VMs on three hosts. If a host loses its network, the victim has a fourth host to itself: the storm
@@ -77,8 +77,8 @@ func falseAlarms(alerts []drill.Series, victim string, now time.Time) (list []st
 	for _, a := range alerts {
 		l := a.Labels
 		page := l["hypervigil"] == "tell" && l["severity"] == "critical"
-		duration := a.Samples[0].At.Before(now.Add(-time.Minute)) && a.Samples[len(a.Samples)-1].At.After(now.Add(-20*time.Second))
-		if (page || l["hypervigil"] == "act" && l["vm"] != victim) && (l["alertstate"] == "firing" || duration) {
+		persists := a.Samples[0].At.Before(now.Add(-time.Minute)) && a.Samples[len(a.Samples)-1].At.After(now.Add(-20*time.Second))
+		if (page || l["hypervigil"] == "act" && l["vm"] != victim) && (l["alertstate"] == "firing" || persists) {
 			list = append(list, fmt.Sprintf("%s%s{vm=%q} was %s", FalseAlarm, l["alertname"], l["vm"], l["alertstate"]))
 		}
 	}

@@ -39,27 +39,27 @@ func (v *virtual) stage(spec model.Spec, era, policy string) (*simulate.Stage, e
 }
 
 // play plays one trial, and judges it where something is expected of it.
-func (v *virtual) play(c setting) (drill.Trial, error) {
-	spec, err := clusterOf(c.Scenario, c.Configuration, c.Era, c.Profile)
+func (v *virtual) play(s setting) (drill.Trial, error) {
+	spec, err := clusterOf(s.Scenario, s.Configuration, s.Era, s.Profile)
 	if err != nil {
 		return drill.Trial{}, err
 	}
-	if c.cluster != nil {
-		spec = c.cluster(spec)
+	if s.cluster != nil {
+		spec = s.cluster(spec)
 	}
-	o := newObserver(c)
+	o := newObserver(s)
 	script := simulate.Script{
-		Spec: spec, Seed: uint64(c.Repetition), MinWait: leastFollowed, MaxWait: maxFollowed, // not negative
-		Watch: o.sees, Actor: c.actor,
+		Spec: spec, Seed: uint64(s.Repetition), MinWait: leastFollowed, MaxWait: maxFollowed, // not negative
+		Watch: o.sees, Actor: s.actor,
 	}
-	for _, step := range c.Scenario.Steps {
-		for _, r := range requests(c.Scenario, step, spec) {
+	for _, step := range s.Scenario.Steps {
+		for _, r := range requests(s.Scenario, step, spec) {
 			script.Steps = append(script.Steps, simulate.ScriptStep{At: step.At, Request: r, For: step.For})
 		}
 	}
 	var course simulate.Course
-	if c.Configuration == drill.MonitoredHostCluster && c.actor == nil {
-		stage, err := v.stage(spec, c.Era, c.Scenario.Policy)
+	if s.Configuration == drill.MonitoredHostCluster && s.actor == nil {
+		stage, err := v.stage(spec, s.Era, s.Scenario.Policy)
 		if err != nil {
 			return drill.Trial{}, err
 		}

@@ -111,28 +111,28 @@ type provider struct {
 }
 
 // query notes a query, and returns its provider and when that can begin.
-func (c *pace) query(name providerName) (*provider, time.Time) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	p, now := c.providers[name], time.Now()
-	if p == nil {
+func (p *pace) query(name providerName) (*provider, time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	asked, now := p.providers[name], time.Now()
+	if asked == nil {
 		h := fnv.New64a()
 		h.Write([]byte(name.machine + " " + name.classes))
-		p = &provider{turns: make(chan struct{}, c.AtOnce), random: rand.New(rand.NewPCG(c.seed, h.Sum64()))}
-		c.providers[name] = p
+		asked = &provider{turns: make(chan struct{}, p.AtOnce), random: rand.New(rand.NewPCG(p.seed, h.Sum64()))}
+		p.providers[name] = asked
 	}
 	pause := func(d time.Duration) {
-		p.ready = now.Add(d)
-		p.stalls = p.ready.Add(p.between(0, 2*c.Stall.Every))
+		asked.ready = now.Add(d)
+		asked.stalls = asked.ready.Add(asked.between(0, 2*p.Stall.Every))
 	}
 	switch {
-	case p.asked.IsZero(), c.Idle > 0 && now.Sub(p.asked) > c.Idle:
-		pause(c.Start)
-	case c.Stall.Every > 0 && now.After(p.stalls):
-		pause(p.between(c.Stall.Shortest, c.Stall.Longest))
+	case asked.asked.IsZero(), p.Idle > 0 && now.Sub(asked.asked) > p.Idle:
+		pause(p.Start)
+	case p.Stall.Every > 0 && now.After(asked.stalls):
+		pause(asked.between(p.Stall.Shortest, p.Stall.Longest))
 	}
-	p.asked = now
-	return p, p.ready
+	asked.asked = now
+	return asked, asked.ready
 }
 
 func (p *provider) between(least, maximum time.Duration) time.Duration {

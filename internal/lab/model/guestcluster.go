@@ -167,7 +167,7 @@ func (g *GuestCluster) Nodes() map[string]bool {
 }
 
 // lives reports whether a guest is up in its cluster.
-func (n member) lives() bool { return n.vm.Guest == GuestRunning && n.vm.State == wmi.VMRunning }
+func (m member) lives() bool { return m.vm.Guest == GuestRunning && m.vm.State == wmi.VMRunning }
 
 // downs is called when an instance has failed. The cluster notices it at its next check of the service or of SQL Server, or by the missing
 // heartbeats of the guest.

@@ -30,8 +30,8 @@ type series struct {
 type point struct{ at, value float64 }
 
 // values lists the values of a label within a time, sorted.
-func (a querier) values(ctx context.Context, of, label string, from, to time.Time) ([]string, error) {
-	list, _, _, err := a.api.LabelValues(ctx, label, []string{of}, from, to)
+func (q querier) values(ctx context.Context, of, label string, from, to time.Time) ([]string, error) {
+	list, _, _, err := q.api.LabelValues(ctx, label, []string{of}, from, to)
 	var names []string
 	for _, v := range list {
 		names = append(names, string(v))
@@ -39,13 +39,13 @@ func (a querier) values(ctx context.Context, of, label string, from, to time.Tim
 	return names, err
 }
 
-func (a querier) vector(ctx context.Context, expr string, at time.Time) ([]series, error) {
-	v, _, _, err := a.api.Query(ctx, expr, at)
+func (q querier) vector(ctx context.Context, expr string, at time.Time) ([]series, error) {
+	v, _, _, err := q.api.Query(ctx, expr, at)
 	return seriesOf(v), err
 }
 
-func (a querier) matrix(ctx context.Context, expr string, from, to time.Time, step time.Duration) ([]series, error) {
-	v, _, _, err := a.api.QueryRange(ctx, expr, v1.Range{Start: from, End: to, Step: step})
+func (q querier) matrix(ctx context.Context, expr string, from, to time.Time, step time.Duration) ([]series, error) {
+	v, _, _, err := q.api.QueryRange(ctx, expr, v1.Range{Start: from, End: to, Step: step})
 	return seriesOf(v), err
 }
 

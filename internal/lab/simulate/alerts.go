@@ -37,7 +37,7 @@ type alert struct {
 }
 
 type alerts struct {
-	w    *run
+	run  *run
 	list []*alert
 	of   []alertsOf // the same alerts by VM
 }
@@ -48,29 +48,29 @@ type alertsOf struct {
 	list []*alert
 }
 
-func newAlerts(w *run) alerts {
-	a := alerts{w: w}
-	for _, vm := range w.Config.Clusters[0].VirtualMachines {
-		v, first := w.Model.VM(vm.Name), len(a.list)
-		id := evidence.VM{Cluster: w.spec.Cluster, Name: vm.Name}
+func newAlerts(r *run) alerts {
+	a := alerts{run: r}
+	for _, vm := range r.Config.Clusters[0].VirtualMachines {
+		v, first := r.Model.VM(vm.Name), len(a.list)
+		id := evidence.VM{Cluster: r.spec.Cluster, Name: vm.Name}
 		for _, q := range vm.SQLServers {
 			s := v.Server(q.Instance)
-			lives := func() bool { return w.Manner(v) == gateway.Answers }
+			lives := func() bool { return r.Manner(v) == gateway.Answers }
 			a.add(evidence.Subject{VM: id, Instance: q.Instance, Fault: evidence.Service}, 0, func() bool {
-				queued := w.Queued(s)
-				return (!s.Up && !s.Hung || w.refusedBriefly(v) || queued > 0 && queued < guestSays) && lives()
+				queued := r.Queued(s)
+				return (!s.Up && !s.Hung || r.refusedBriefly(v) || queued > 0 && queued < guestSays) && lives()
 			})
 			a.add(evidence.Subject{VM: id, Instance: q.Instance, Fault: evidence.Hang}, silentFor, func() bool {
-				queued := w.Queued(s)
+				queued := r.Queued(s)
 				hung := s.Hung && (queued <= 0 || queued >= guestSays-silentFor)
-				silent := hung || w.Full(s) || w.silenced(v, s)
-				return (silent && lives()) || w.Manner(v) == gateway.Hangs
+				silent := hung || r.Full(s) || r.silenced(v, s)
+				return (silent && lives()) || r.Manner(v) == gateway.Hangs
 			})
 			a.add(evidence.Subject{VM: id, Instance: q.Instance, Fault: evidence.Internal}, internalFor,
 				func() bool { return s.Up && s.Failing != "" && lives() })
 			a.add(evidence.Subject{VM: id, Instance: q.Instance, Fault: evidence.Database}, 0, never)
 			a.add(evidence.Subject{VM: id, Instance: q.Instance, Fault: evidence.Resource}, resourceFor,
-				func() bool { return w.Strained() && lives() && s.Up && w.Model.Suffers(v) })
+				func() bool { return r.Strained() && lives() && s.Up && r.Model.Suffers(v) })
 		}
 		none := func(f evidence.Fault, sick func() bool) {
 			if len(vm.SQLServers) > 0 { // the rules for a whole VM are about its SQL Servers
@@ -79,10 +79,10 @@ func newAlerts(w *run) alerts {
 		}
 		none(evidence.Guest, func() bool {
 			silent := !slices.ContainsFunc(v.Servers, func(s *model.Server) bool { return !s.Hung })
-			return v.State == wmi.VMRunning && v.Heartbeat == wmi.HeartbeatLostCommunication && (silent || w.Manner(v) != gateway.Answers)
+			return v.State == wmi.VMRunning && v.Heartbeat == wmi.HeartbeatLostCommunication && (silent || r.Manner(v) != gateway.Answers)
 		})
-		none(evidence.Network, func() bool { return v.Heartbeat == wmi.HeartbeatOK && !w.Model.Node(v.Owner).Board })
-		none(evidence.Host, func() bool { return !w.Model.Node(v.Owner).Powered || v.GroupState == wmi.GroupFailed })
+		none(evidence.Network, func() bool { return v.Heartbeat == wmi.HeartbeatOK && !r.Model.Node(v.Owner).Board })
+		none(evidence.Host, func() bool { return !r.Model.Node(v.Owner).Powered || v.GroupState == wmi.GroupFailed })
 		none(evidence.Storage, never)
 		a.addServices(vm)
 		a.of = append(a.of, alertsOf{v, a.list[first:]})
@@ -124,35 +124,35 @@ func (a *alerts) find(s evidence.Subject) *alert {
 }
 
 // scrape is one scrape with the evaluation of all rules.
-func (w *run) scrape() {
-	for vm, instance := range w.Broken() {
-		w.handle(incident.ConnectionLost{At: incident.At(w.now), VM: evidence.VM{Cluster: w.spec.Cluster, Name: vm}, Instance: instance})
+func (r *run) scrape() {
+	for vm, instance := range r.Broken() {
+		r.handle(incident.ConnectionLost{At: incident.At(r.now), VM: evidence.VM{Cluster: r.spec.Cluster, Name: vm}, Instance: instance})
 	}
-	w.Strains()
-	w.invariants.followWorld()
-	unseen := w.is(opUnseen, "")
-	for _, of := range w.alerts.of {
-		if w.well(of.vm) && !slices.ContainsFunc(of.list, (*alert).stirs) {
+	r.Strains()
+	r.judge.followWorld()
+	unseen := r.is(opUnseen, "")
+	for _, of := range r.alerts.of {
+		if r.well(of.vm) && !slices.ContainsFunc(of.list, (*alert).stirs) {
 			continue // the common case, kept fast
 		}
-		w.lateReports(of.vm)
+		r.lateReports(of.vm)
 		for _, a := range of.list {
-			w.alerts.turn(a, unseen)
+			r.alerts.turn(a, unseen)
 		}
 	}
-	if w.now.Before(w.rests) {
-		w.after(w.rests.Sub(w.now), w.scrape)
+	if r.now.Before(r.rests) {
+		r.after(r.rests.Sub(r.now), r.scrape)
 		return
 	}
-	w.after(scrapeEvery, w.scrape)
+	r.after(scrapeEvery, r.scrape)
 }
 
 // lateReports lets the receiver notice that a health report has just become overdue.
-func (w *run) lateReports(v *model.VM) {
+func (r *run) lateReports(v *model.VM) {
 	for _, s := range v.Servers {
-		silent := s.Hung || w.Stalled(v.Name)
-		if late := w.now.Sub(w.Received(v.Name, s)) - w.SetEvery(v.Name); silent && late >= time.Second && late < time.Second+scrapeEvery {
-			w.handle(incident.ConnectionLost{At: incident.At(w.now), VM: evidence.VM{Cluster: w.spec.Cluster, Name: v.Name}, Instance: s.Instance})
+		silent := s.Hung || r.Stalled(v.Name)
+		if late := r.now.Sub(r.Received(v.Name, s)) - r.SetEvery(v.Name); silent && late >= time.Second && late < time.Second+scrapeEvery {
+			r.handle(incident.ConnectionLost{At: incident.At(r.now), VM: evidence.VM{Cluster: r.spec.Cluster, Name: v.Name}, Instance: s.Instance})
 		}
 	}
 }
@@ -163,42 +163,42 @@ func (al *alert) stirs() bool {
 }
 
 // well reports whether a VM has none of the faults that alerts are about.
-func (w *run) well(v *model.VM) bool {
-	return !w.Strained() && !w.Stalled(v.Name) && w.Manner(v) == gateway.Answers && v.Heartbeat == wmi.HeartbeatOK && v.GroupState == wmi.GroupOnline &&
-		!slices.ContainsFunc(v.Servers, func(s *model.Server) bool { return !s.Up || s.Hung || s.Failing != "" }) && w.servicesWell(v)
+func (r *run) well(v *model.VM) bool {
+	return !r.Strained() && !r.Stalled(v.Name) && r.Manner(v) == gateway.Answers && v.Heartbeat == wmi.HeartbeatOK && v.GroupState == wmi.GroupOnline &&
+		!slices.ContainsFunc(v.Servers, func(s *model.Server) bool { return !s.Up || s.Hung || s.Failing != "" }) && r.servicesWell(v)
 }
 
 // turn evaluates one alert; unseen means that the scrape failed.
 func (a *alerts) turn(al *alert, unseen bool) {
-	w := a.w
-	holds := !unseen && (al.sick() || w.now.Before(al.lied))
+	r := a.run
+	holds := !unseen && (al.sick() || r.now.Before(al.lied))
 	switch {
 	case !holds && al.startsAt.IsZero():
 		al.since = time.Time{}
 	case !holds && al.cleared.IsZero():
-		al.cleared = w.now
-	case !holds && w.now.Sub(al.cleared) >= resolveAfter:
+		al.cleared = r.now
+	case !holds && r.now.Sub(al.cleared) >= resolveAfter:
 		at := al.startsAt
 		al.since, al.startsAt, al.cleared = time.Time{}, time.Time{}, time.Time{}
 		a.deliver(al, false, at)
 	case !holds:
 	case al.since.IsZero():
-		al.since, w.actionAlerts = w.now, true
+		al.since, r.actionAlerts = r.now, true
 		fallthrough
 	case al.startsAt.IsZero():
-		if w.now.Sub(al.since) < al.pending {
+		if r.now.Sub(al.since) < al.pending {
 			return
 		}
-		al.startsAt, al.repeat = w.now, w.now.Add(repeatEvery)
-		if w.is(opSkew, "") {
-			al.startsAt = al.startsAt.Add(w.ahead)
+		al.startsAt, al.repeat = r.now, r.now.Add(repeatEvery)
+		if r.is(opSkew, "") {
+			al.startsAt = al.startsAt.Add(r.ahead)
 		}
 		al.last = al.startsAt
 		a.deliver(al, true, al.startsAt)
 	default:
 		al.cleared = time.Time{}
-		if !w.now.Before(al.repeat) {
-			al.repeat = w.now.Add(repeatEvery)
+		if !r.now.Before(al.repeat) {
+			al.repeat = r.now.Add(repeatEvery)
 			a.deliver(al, true, al.startsAt)
 		}
 	}
@@ -209,20 +209,20 @@ const watchdogEvery = time.Minute
 
 // watchdog sends the Watchdog alert, which always fires, in the same way as other notifications. A failed delivery is not
 // repeated, because the next one follows within a minute.
-func (w *run) watchdog() {
-	w.after(watchdogEvery, w.watchdog)
-	if w.is(opMute, "") || w.is(opLose, "") {
+func (r *run) watchdog() {
+	r.after(watchdogEvery, r.watchdog)
+	if r.is(opMute, "") || r.is(opLose, "") {
 		return
 	}
-	d := w.between(20*time.Millisecond, 300*time.Millisecond)
-	if w.is(opLate, "") {
-		d = w.between(time.Second, 40*time.Second)
+	d := r.between(20*time.Millisecond, 300*time.Millisecond)
+	if r.is(opLate, "") {
+		d = r.between(time.Second, 40*time.Second)
 	}
-	w.after(d, func() {
-		if !w.alive || w.stuck != nil || w.is(opWebhook, "") || w.is(opCut, "") {
+	r.after(d, func() {
+		if !r.alive || r.stuck != nil || r.is(opWebhook, "") || r.is(opCut, "") {
 			return
 		}
-		w.handle(incident.Notified{At: incident.At(w.now), Alerts: []incident.NotifiedAlert{
+		r.handle(incident.Notified{At: incident.At(r.now), Alerts: []incident.NotifiedAlert{
 			{Firing: true, Labels: map[string]string{"alertname": "Watchdog", "hypervigil": "watchdog", "severity": "none"}},
 		}})
 	})
@@ -230,61 +230,61 @@ func (w *run) watchdog() {
 
 // deliver sends a notification, which may be lost, late, duplicated, or accepted only at a later attempt.
 func (a *alerts) deliver(al *alert, firing bool, startsAt time.Time) {
-	w := a.w
-	w.actionAlerts = true
-	if w.is(opLose, "") {
-		w.result.count(eventsTable, "notification lost")
+	r := a.run
+	r.actionAlerts = true
+	if r.is(opLose, "") {
+		r.result.count(eventsTable, "notification lost")
 		return
 	}
 	times := 1
-	if w.is(opDouble, "") {
+	if r.is(opDouble, "") {
 		times = 2
 	}
 	for range times {
-		d := w.between(20*time.Millisecond, 300*time.Millisecond)
-		if w.is(opLate, "") {
-			d = w.between(time.Second, 40*time.Second)
+		d := r.between(20*time.Millisecond, 300*time.Millisecond)
+		if r.is(opLate, "") {
+			d = r.between(time.Second, 40*time.Second)
 		}
-		w.after(d, func() { a.arrive(al, firing, startsAt) })
+		r.after(d, func() { a.arrive(al, firing, startsAt) })
 	}
 }
 
 // arrive is the receiver's webhook: it answers once the resulting records are on disk. What it did not accept is sent again.
 func (a *alerts) arrive(al *alert, firing bool, startsAt time.Time) {
-	w := a.w
-	again := func() { w.after(retryAfter, func() { a.arrive(al, firing, startsAt) }) }
-	n := incident.Notified{At: incident.At(w.now), Alerts: []incident.NotifiedAlert{
+	r := a.run
+	again := func() { r.after(retryAfter, func() { a.arrive(al, firing, startsAt) }) }
+	n := incident.Notified{At: incident.At(r.now), Alerts: []incident.NotifiedAlert{
 		{Firing: firing, Labels: al.labels(), StartsAt: startsAt, Fingerprint: al.Subject.String()},
 	}}
-	if !w.alive || w.stuck != nil || w.is(opWebhook, "") || w.is(opCut, "") {
-		if !w.standIn(n) {
+	if !r.alive || r.stuck != nil || r.is(opWebhook, "") || r.is(opCut, "") {
+		if !r.standIn(n) {
 			again()
 		}
 		return
 	}
-	w.result.count(eventsTable, "notification")
-	w.trace.add(w.now, "notified: %s firing %t since %.3fs", al.Subject, firing, startsAt.Sub(epoch).Seconds())
-	w.handle(n)
-	if !w.alive || w.stuck != nil {
+	r.result.count(eventsTable, "notification")
+	r.trace.add(r.now, "notified: %s firing %t since %.3fs", al.Subject, firing, startsAt.Sub(epoch).Seconds())
+	r.handle(n)
+	if !r.alive || r.stuck != nil {
 		again()
 	}
 }
 
 // reconcile reads all active alerts, as the receiver does after its start.
-func (w *run) reconcile() {
-	if w.is(opAMDown, "") || w.is(opCut, "") {
+func (r *run) reconcile() {
+	if r.is(opAMDown, "") || r.is(opCut, "") {
 		return
 	}
-	n := incident.Notified{At: incident.At(w.now)}
-	for _, al := range w.alerts.list {
-		if !al.startsAt.IsZero() && !w.is(opSilence, al.Name) {
+	n := incident.Notified{At: incident.At(r.now)}
+	for _, al := range r.alerts.list {
+		if !al.startsAt.IsZero() && !r.is(opSilence, al.Name) {
 			n.Alerts = append(n.Alerts, incident.NotifiedAlert{
 				Firing: true, Labels: al.labels(), StartsAt: al.startsAt,
 				Fingerprint: al.Subject.String(),
 			})
 		}
 	}
-	w.handle(n)
+	r.handle(n)
 }
 
 // active is since when an alert with these labels has been active; zero if there is none.

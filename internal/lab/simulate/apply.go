@@ -15,69 +15,69 @@ import (
 )
 
 // apply carries out one op, or queues it until its point is reached.
-func (w *run) apply(o Op) {
+func (r *run) apply(o Op) {
 	if o.On != "" {
-		w.waiting = append(w.waiting, o)
+		r.waiting = append(r.waiting, o)
 		return
 	}
-	w.trace.add(w.now, "op: %s", o)
-	w.result.count(eventsTable, string(o.Kind))
-	v := w.Model.VM(o.VM)
-	w.expectUnhindered(o)
+	r.trace.add(r.now, "op: %s", o)
+	r.result.count(eventsTable, string(o.Kind))
+	v := r.Model.VM(o.VM)
+	r.expectUnhindered(o)
 	switch o.Kind {
 	case opRelay:
-		w.stall(o)
+		r.stall(o)
 	case opService:
-		w.befall(o)
+		r.befall(o)
 	case opFault:
-		w.fault(o)
+		r.fault(o)
 	case opFalseAlert:
-		for _, a := range w.alerts.list {
+		for _, a := range r.alerts.list {
 			if a.Name == o.VM && string(a.Fault) == o.What && (a.Instance == o.Instance || a.Instance == "-") {
-				a.lied = w.now.Add(o.For)
+				a.lied = r.now.Add(o.For)
 			}
 		}
 	case opBlindNode, opSuspend, opDrain, opSplit, opQuorum, opStranger:
-		w.disturb(o.Kind, o.Node, o.For)
+		r.disturb(o.Kind, o.Node, o.For)
 		if o.Kind == opDrain {
-			w.drain(o.Node)
+			r.drain(o.Node)
 		}
 	case opBlindGuest, opBlindSQL, opSilence, opLock, opQueue, opEmbedded:
-		w.disturb(o.Kind, o.VM, o.For)
+		r.disturb(o.Kind, o.VM, o.For)
 	case opControls, opCut, opSlow, opAMDown, opAMHalf, opWebhook, opLose, opDouble, opUnseen, opLate, opLedger, opMute:
-		w.disturb(o.Kind, "", o.For)
+		r.disturb(o.Kind, "", o.For)
 		if o.Kind == opLedger {
-			w.withoutQuorum(o.For)
+			r.withoutQuorum(o.For)
 		}
 	case opSwap:
-		w.SwapAddresses(o.VM, o.What, o.For)
+		r.SwapAddresses(o.VM, o.What, o.For)
 	case opSkew:
-		w.ahead = o.For
-		w.disturb(o.Kind, "", 3*time.Minute)
+		r.ahead = o.For
+		r.disturb(o.Kind, "", 3*time.Minute)
 	case opStale:
-		for _, a := range w.alerts.list {
+		for _, a := range r.alerts.list {
 			if a.Name == o.VM && !a.last.IsZero() {
-				w.alerts.deliver(a, true, a.last)
+				r.alerts.deliver(a, true, a.last)
 			}
 		}
 	case opStop:
-		if _, err := w.Model.Inject(model.Request{Fault: model.ServiceStop, VM: o.VM, Instance: o.Instance}); err == nil {
-			w.invariants.stopped(v, o.Instance, w.now)
+		if _, err := r.Model.Inject(model.Request{Fault: model.ServiceStop, VM: o.VM, Instance: o.Instance}); err == nil {
+			r.judge.stopped(v, o.Instance, r.now)
 		}
 	case opStart:
 		if s := v.Server(o.Instance); s != nil && v.Guest == model.GuestRunning && s.Service().State == wmi.ServiceStopped {
-			w.Model.StartService(v, s.Service())
+			r.Model.StartService(v, s.Service())
 		}
 	case opServe:
-		for _, in := range w.Model.Injected() {
+		for _, in := range r.Model.Injected() {
 			if in.Request.Fault == model.HostStarved && in.Request.Node == v.Owner {
-				w.Model.Heal(in.ID)
+				r.Model.Heal(in.ID)
 				continue
 			}
 			if f := in.Request.Fault; (f == model.SQLHang || f == model.SQLInternal) && in.Request.VM == o.VM {
-				w.Model.Heal(in.ID)
+				r.Model.Heal(in.ID)
 				if f == model.SQLInternal {
-					w.wellSince[v.Server(in.Request.Instance)] = w.now
+					r.wellSince[v.Server(in.Request.Instance)] = r.now
 				}
 			}
 		}
@@ -86,31 +86,31 @@ func (w *run) apply(o Op) {
 			s.Service().StartMode = "Manual"
 		}
 	case opHeartbeat:
-		if w.spec.CheckHeartbeat { // the cluster answers with a restart, and then with a failover
-			w.invariants.faults[o.VM]++
+		if r.spec.CheckHeartbeat { // the cluster answers with a restart, and then with a failover
+			r.judge.faults[o.VM]++
 		}
-		w.Model.StopHeartbeat(v)
+		r.Model.StopHeartbeat(v)
 		if o.For > 0 {
-			w.after(o.For, func() { w.Model.Beat(v) })
+			r.after(o.For, func() { r.Model.Beat(v) })
 		}
 	case opSetup:
-		v.At.Setup = w.now
-		w.after(o.For, func() { v.At.Setup = time.Time{} })
+		v.At.Setup = r.now
+		r.after(o.For, func() { v.At.Setup = time.Time{} })
 	case opRestore:
 		if s := v.Server(o.Instance); s != nil && s.Up {
 			s.Restore = true
-			w.after(o.For, func() { s.Restore = false })
+			r.after(o.For, func() { s.Restore = false })
 		}
 	case opFull:
 		if s := v.Server(o.Instance); s != nil && s.Up {
-			w.Fill(s, true)
-			w.after(o.For, func() { w.Fill(s, false) })
+			r.Fill(s, true)
+			r.after(o.For, func() { r.Fill(s, false) })
 		}
 	case opOpen:
 		if s := v.Server(o.Instance); s != nil && s.Up {
-			s.Open, s.RollingBack = w.now, o.What == "rollback"
-			began := w.now
-			w.after(o.For, func() {
+			s.Open, s.RollingBack = r.now, o.What == "rollback"
+			began := r.now
+			r.after(o.For, func() {
 				if s.Up && s.Open.Equal(began) {
 					s.Open, s.RollingBack = time.Time{}, false
 				}
@@ -119,75 +119,75 @@ func (w *run) apply(o Op) {
 	case opBroken:
 		v.Broken = true
 		if o.For > 0 {
-			w.after(o.For, func() { v.Broken = false })
+			r.after(o.For, func() { v.Broken = false })
 		}
 	case opMoves:
 		v.NextMove = model.Moves{Stuck: o.What == "stuck", Fails: o.What == "fails"}
 	case opPlacement:
-		w.arrange(v, o)
+		r.arrange(v, o)
 	case opMove, opMigrate:
-		w.move(v, o.Node, o.Kind == opMove)
+		r.move(v, o.Node, o.Kind == opMove)
 	case opGiveUp:
-		w.giveUp(v, o.For)
+		r.giveUp(v, o.For)
 	case opPause:
 		p := guard.Pause{
-			ID: "p" + o.VM, Cluster: w.spec.Cluster, VM: o.VM, Owner: "ada", Reason: "patching",
-			Since: w.now, Expires: w.now.Add(o.For),
+			ID: "p" + o.VM, Cluster: r.spec.Cluster, VM: o.VM, Owner: "ada", Reason: "patching",
+			Since: r.now, Expires: r.now.Add(o.For),
 		}
 		if o.What == "cluster" {
 			p.ID, p.VM = "cluster", ""
 		}
-		w.handle(incident.PauseSet{At: incident.At(w.now), Pause: p})
+		r.handle(incident.PauseSet{At: incident.At(r.now), Pause: p})
 	case opMaintenance:
-		w.startMaintenance(o)
+		r.startMaintenance(o)
 	case opSlowLog:
-		w.slowLog(o)
+		r.slowLog(o)
 	case opRecovery:
-		w.setRecovery(o)
+		r.setRecovery(o)
 	case opStopAgent:
-		w.stopAgent(o)
+		r.stopAgent(o)
 	case opPassword:
-		w.wrongPassword(o)
+		r.wrongPassword(o)
 	case opAck:
-		w.acknowledge()
+		r.acknowledge()
 	case opApprove:
-		w.approves(o)
+		r.approves(o)
 	case opReject:
-		w.rejects(o)
+		r.rejects(o)
 	case opTakeover:
-		w.takesOver(o)
+		r.takesOver(o)
 	case opHand:
-		w.byHand(o)
+		r.byHand(o)
 	case opOutcome:
-		w.outcomes = append(w.outcomes, o)
+		r.outcomes = append(r.outcomes, o)
 	case opCrash:
-		w.crash(o.For)
+		r.crash(o.For)
 	case opClock:
-		w.clockSetBack(o.For)
+		r.clockSetBack(o.For)
 	case opJump:
-		w.jump(o)
+		r.jump(o)
 	case opOverload:
-		w.disturb(o.Kind, o.What, o.For)
+		r.disturb(o.Kind, o.What, o.For)
 	case opCopy:
-		w.keepCopy()
+		r.keepCopy()
 	case opReplace:
-		w.replace(o)
+		r.replace(o)
 	}
 }
 
 // disturb starts a disturbance that ends after d.
-func (w *run) disturb(k Kind, name string, d time.Duration) {
-	w.StartOutage(gateway.Outage(k), name, d)
+func (r *run) disturb(k Kind, name string, d time.Duration) {
+	r.StartOutage(gateway.Outage(k), name, d)
 }
 
 // is reports whether a disturbance is active.
-func (w *run) is(k Kind, name string) bool { return w.Is(gateway.Outage(k), name) }
+func (r *run) is(k Kind, name string) bool { return r.Is(gateway.Outage(k), name) }
 
 // ambush returns the op that waits for a point, if there is one.
-func (w *run) ambush(p Point) (Op, bool) {
-	for n, o := range w.waiting {
+func (r *run) ambush(p Point) (Op, bool) {
+	for n, o := range r.waiting {
 		if o.On == p {
-			w.waiting = slices.Delete(slices.Clone(w.waiting), n, n+1)
+			r.waiting = slices.Delete(slices.Clone(r.waiting), n, n+1)
 			o.On = ""
 			return o, true
 		}
@@ -196,44 +196,44 @@ func (w *run) ambush(p Point) (Op, bool) {
 }
 
 // fault injects a fault into the model. An impossible one is skipped: a dead guest cannot crash.
-func (w *run) fault(o Op) {
-	in, err := w.Model.Inject(model.Request{Fault: o.What, VM: o.VM, Node: o.Node, Instance: o.Instance, Component: o.Component})
+func (r *run) fault(o Op) {
+	in, err := r.Model.Inject(model.Request{Fault: o.What, VM: o.VM, Node: o.Node, Instance: o.Instance, Component: o.Component})
 	if err != nil {
 		return
 	}
 	if o.What == model.AgentFollows { // most policies watch a recovered SQL Server only for seconds
-		w.Model.VM(in.Request.VM).Server(in.Request.Instance).Service().Followed = time.Duration(2+w.rnd.IntN(14)) * time.Second
+		r.Model.VM(in.Request.VM).Server(in.Request.Instance).Service().Followed = time.Duration(2+r.rnd.IntN(14)) * time.Second
 	}
 	if o.What == model.HostStarved {
-		w.starve(o)
+		r.starve(o)
 	}
-	w.result.count(eventsTable, "fault "+o.What)
-	w.invariants.injected(in)
+	r.result.count(eventsTable, "fault "+o.What)
+	r.judge.injected(in)
 	var s *model.Server
 	if o.What == model.SQLInternal {
-		s = w.Model.VM(o.VM).Server(o.Instance)
-		w.Sicken(s)
+		s = r.Model.VM(o.VM).Server(o.Instance)
+		r.Sicken(s)
 	}
 	if o.For > 0 {
-		w.after(o.For, func() {
-			w.Model.Heal(in.ID)
+		r.after(o.For, func() {
+			r.Model.Heal(in.ID)
 			if o.What == model.SQLInternal {
-				w.wellSince[s] = w.now
+				r.wellSince[s] = r.now
 			}
 		})
 	}
 }
 
 // drain migrates a node's VMs away, live and one after the other.
-func (w *run) drain(node string) {
-	for n, v := range w.Model.VMs {
+func (r *run) drain(node string) {
+	for n, v := range r.Model.VMs {
 		if v.Owner != node {
 			continue
 		}
-		w.after(time.Duration(n+2)*time.Second, func() {
-			for _, to := range w.Model.Nodes {
+		r.after(time.Duration(n+2)*time.Second, func() {
+			for _, to := range r.Model.Nodes {
 				if to.Name != node && v.Owner == node {
-					w.move(v, to.Name, false)
+					r.move(v, to.Name, false)
 				}
 			}
 		})
@@ -241,65 +241,65 @@ func (w *run) drain(node string) {
 }
 
 // move is done by a person: the VM is saved, moved and resumed, or migrated live, which the guest does not notice.
-func (w *run) move(v *model.VM, to string, save bool) {
-	n := w.Model.Node(to)
-	from := w.Model.Node(v.Owner)
+func (r *run) move(v *model.VM, to string, save bool) {
+	n := r.Model.Node(to)
+	from := r.Model.Node(v.Owner)
 	if v.Owner == to || !n.Powered || n.State != wmi.NodeUp || !from.Powered || v.GroupState != wmi.GroupOnline {
 		return
 	}
-	w.invariants.movedByHand(v)
+	r.judge.movedByHand(v)
 	if save {
-		w.Model.MoveGroup(v, to, wmi.VMSave, 0)
+		r.Model.MoveGroup(v, to, wmi.VMSave, 0)
 		return
 	}
 	v.Owner = to
 }
 
 // giveUp simulates a cluster that has reached its failover limit: the group is failed, and its owner is healthy.
-func (w *run) giveUp(v *model.VM, d time.Duration) {
+func (r *run) giveUp(v *model.VM, d time.Duration) {
 	if v.GroupState != wmi.GroupOnline || v.State != wmi.VMRunning {
 		return
 	}
-	w.Model.TakeOffline(v, wmi.VMTurnOff)
+	r.Model.TakeOffline(v, wmi.VMTurnOff)
 	v.State, v.GroupState, v.PersistentState = wmi.VMOff, wmi.GroupFailed, true
-	w.after(d, func() {
+	r.after(d, func() {
 		if v.GroupState == wmi.GroupFailed {
-			w.Model.BringOnline(v)
+			r.Model.BringOnline(v)
 		}
 	})
 }
 
 // acknowledge acknowledges every failure that blocks the recovery of a VM.
-func (w *run) acknowledge() {
-	for _, vm := range w.Config.Clusters[0].VirtualMachines {
+func (r *run) acknowledge() {
+	for _, vm := range r.Config.Clusters[0].VirtualMachines {
 		allow := func(by string) {
 			if by != "" {
-				w.handle(incident.Acknowledged{At: incident.At(w.now), Incident: by, By: "ada"})
+				r.handle(incident.Acknowledged{At: incident.At(r.now), Incident: by, By: "ada"})
 			}
 		}
-		id := evidence.VM{Cluster: w.spec.Cluster, Name: vm.Name}
-		allow(w.state.Incidents.Latched(id))
+		id := evidence.VM{Cluster: r.spec.Cluster, Name: vm.Name}
+		allow(r.state.Incidents.Latched(id))
 		for _, s := range vm.Services {
-			allow(w.state.Incidents.LatchedService(id, s.Name))
+			allow(r.state.Incidents.LatchedService(id, s.Name))
 		}
 	}
 }
 
 // quiet ends all disturbances, so that every incident can come to an end. Faults stay.
-func (w *run) quiet() {
-	w.trace.add(w.now, "all disturbances end")
-	w.End()
-	w.outcomes, w.waiting = nil, nil
-	for _, a := range w.alerts.list {
+func (r *run) quiet() {
+	r.trace.add(r.now, "all disturbances end")
+	r.End()
+	r.outcomes, r.waiting = nil, nil
+	for _, a := range r.alerts.list {
 		a.lied = time.Time{}
 	}
-	for _, id := range w.invariants.pauseIDs() {
-		p := w.invariants.pauses[id]
-		p.Expires = w.now
-		w.handle(incident.PauseSet{At: incident.At(w.now), Pause: p})
+	for _, id := range r.judge.pauseIDs() {
+		p := r.judge.pauses[id]
+		p.Expires = r.now
+		r.handle(incident.PauseSet{At: incident.At(r.now), Pause: p})
 	}
-	if w.invariants.maintenance != nil {
-		w.handle(incident.MaintenanceEnded{At: incident.At(w.now), ID: maintenanceID, By: approver})
+	if r.judge.maintenance != nil {
+		r.handle(incident.MaintenanceEnded{At: incident.At(r.now), ID: maintenanceID, By: approver})
 	}
 }
 
@@ -308,40 +308,40 @@ const callTimeout = 10 * time.Second
 
 // send carries out a Send effect: the checks of the driver (the command's deadline) and of the site (never_touch), then the
 // network and Windows.
-func (w *run) send(e incident.Order) {
-	w.invariants.triesAgain(e)
-	w.invariants.sending(e)
-	c := &call{w: w, Order: e, life: w.life, began: w.now}
-	ofService := w.ofService(e.Command)
-	if n := slices.IndexFunc(w.outcomes, func(o Op) bool { return ofService || !w.listed(o.VM, o.Instance) }); n >= 0 {
-		c.outcome, w.outcomes = w.outcomes[n], slices.Delete(slices.Clone(w.outcomes), n, n+1)
+func (r *run) send(e incident.Order) {
+	r.judge.triesAgain(e)
+	r.judge.sending(e)
+	c := &call{run: r, Order: e, life: r.life, began: r.now}
+	ofService := r.ofService(e.Command)
+	if n := slices.IndexFunc(r.outcomes, func(o Op) bool { return ofService || !r.listed(o.VM, o.Instance) }); n >= 0 {
+		c.outcome, r.outcomes = r.outcomes[n], slices.Delete(slices.Clone(r.outcomes), n, n+1)
 	}
-	w.trace.add(w.now, "command %s/%d: %s %s %s %s", e.Incident, e.Number, e.Command.Method, e.Command.VM, e.Command.What(), c.outcome.What)
+	r.trace.add(r.now, "command %s/%d: %s %s %s %s", e.Incident, e.Number, e.Command.Method, e.Command.VM, e.Command.What(), c.outcome.What)
 	switch {
-	case w.now.After(e.NotAfter):
+	case r.now.After(e.NotAfter):
 		c.answer(0, remedy.Result{Failure: "stale"})
 		return
-	case w.spared(e.Command.VM.Name):
+	case r.spared(e.Command.VM.Name):
 		c.answer(0, remedy.Result{Failure: "never_touch"})
 		return
 	case c.outcome.What == outcomeKept:
 		c.answer(oneWay, remedy.Result{Failure: string(dial.Refused)})
 		return
 	}
-	w.invariants.left(e)
-	w.sentAfterLoss(e)
+	r.judge.left(e)
+	r.sentAfterLoss(e)
 	switch c.outcome.What {
 	case outcomeNever:
 		c.lost()
-		w.invariants.landed(e)
+		r.judge.landed(e)
 	case outcomeLate:
 		c.lost()
-		w.after(c.outcome.For, func() { c.execute() })
+		r.after(c.outcome.For, func() { c.execute() })
 	case outcomeAnswerLost:
 		c.lost()
-		w.after(oneWay, func() { c.execute() })
+		r.after(oneWay, func() { c.execute() })
 	default:
-		w.after(oneWay+min(w.delay(evidence.FromHosts), callTimeout/2), c.arrive)
+		r.after(oneWay+min(r.delay(evidence.FromHosts), callTimeout/2), c.arrive)
 	}
 }
 
@@ -355,7 +355,7 @@ const oneWay = 8 * time.Millisecond
 // call is one command under way.
 type call struct {
 	incident.Order
-	w       *run
+	run     *run
 	outcome Op
 	life    int // of the receiver that sent it; a restarted receiver gets no answer
 	began   time.Time
@@ -364,30 +364,30 @@ type call struct {
 
 // answer returns the result to the caller, if it is still running.
 func (c *call) answer(after time.Duration, r remedy.Result) {
-	w := c.w
+	w := c.run
 	r.StartedAt = c.began
 	w.later(after, c.life, func() {
 		r.EndedAt = w.now
-		w.invariants.answered(c.Order)
+		w.judge.answered(c.Order)
 		w.handle(incident.Commanded{At: incident.At(w.now), Incident: c.Incident, Number: c.Number, Result: r})
 	})
 }
 
 // lost lets the caller's request time out.
 func (c *call) lost() {
-	c.answer(callTimeout-c.w.now.Sub(c.began), remedy.Result{Sent: true, Unknown: true, Failure: string(dial.QueryTimeout)})
+	c.answer(callTimeout-c.run.now.Sub(c.began), remedy.Result{Sent: true, Unknown: true, Failure: string(dial.QueryTimeout)})
 }
 
 // arrive carries out the command and sends the answer.
 func (c *call) arrive() {
-	w := c.w
+	r := c.run
 	switch {
-	case w.Unreachable(c.Command) != dial.Answered:
-		w.invariants.landed(c.Order)
+	case r.Unreachable(c.Command) != dial.Answered:
+		r.judge.landed(c.Order)
 		c.lost()
 		return
 	case c.outcome.What == outcomeNode && c.Command.Node != "":
-		w.invariants.landed(c.Order)
+		r.judge.landed(c.Order)
 		code := noMemory
 		if s, _ := c.Command.Method.Spec(); s.Target == remedy.Cluster {
 			code = uint32(wmi.GroupVetoedTarget)
@@ -395,26 +395,26 @@ func (c *call) arrive() {
 		c.answer(oneWay, remedy.Result{Sent: true, Answered: true, Code: code})
 		return
 	case c.outcome.What == outcomeFails:
-		w.invariants.landed(c.Order)
+		r.judge.landed(c.Order)
 		codes := refusals(c.Command)
-		code := codes[w.rnd.IntN(len(codes))]
+		code := codes[r.rnd.IntN(len(codes))]
 		c.answer(oneWay, remedy.Result{Sent: true, Answered: true, Code: code})
 		return
 	}
 	code, ok := c.execute()
 	if !ok { // the process has ended or the service does not exist: the client reports that nothing was done
-		w.invariants.undone(c.Order)
+		r.judge.undone(c.Order)
 		c.answer(oneWay, remedy.Result{Failure: string(dial.Other)})
 		return
 	}
-	c.answer(oneWay, w.Answer(c.Command, code, c.job))
+	c.answer(oneWay, r.Answer(c.Command, code, c.job))
 	if c.outcome.What == outcomeDies {
-		w.after(w.spec.Profile.ServiceStart+1500*time.Millisecond, func() {
-			if v := w.Model.VM(c.Command.VM.Name); w.ofService(c.Command) {
-				w.kill(v, v.Service(c.Command.Instance))
+		r.after(r.spec.Profile.ServiceStart+1500*time.Millisecond, func() {
+			if v := r.Model.VM(c.Command.VM.Name); r.ofService(c.Command) {
+				r.kill(v, v.Service(c.Command.Instance))
 				return
 			}
-			_, _ = w.Model.Inject(model.Request{
+			_, _ = r.Model.Inject(model.Request{
 				Fault: model.ServiceCrash, VM: c.Command.VM.Name,
 				Instance: c.Command.Instance,
 			}) // it may have crashed already
@@ -423,22 +423,22 @@ func (c *call) arrive() {
 }
 
 func (c *call) execute() (uint32, bool) {
-	w := c.w
-	w.invariants.landed(c.Order)
-	if w.Unreachable(c.Command) != dial.Answered {
+	r := c.run
+	r.judge.landed(c.Order)
+	if r.Unreachable(c.Command) != dial.Answered {
 		return 0, false
 	}
-	w.invariants.lands(c.Order)
-	w.invariants.logsOn(c.Order, c.outcome)
-	code, job, ok := w.Execute(c.Command)
+	r.judge.lands(c.Order)
+	r.judge.logsOn(c.Order, c.outcome)
+	code, job, ok := r.Execute(c.Command)
 	c.job = job
-	w.trace.add(w.now, "executed: %s %s %s: %d %t", c.Command.Method, c.Command.VM, c.Command.Service, code, ok)
+	r.trace.add(r.now, "executed: %s %s %s: %d %t", c.Command.Method, c.Command.VM, c.Command.Service, code, ok)
 	return code, ok
 }
 
 // arrange changes for a while where a VM may run.
-func (w *run) arrange(v *model.VM, o Op) {
-	n := w.Model.Node(o.Node)
+func (r *run) arrange(v *model.VM, o Op) {
+	n := r.Model.Node(o.Node)
 	var back func()
 	switch o.What {
 	case "memory":
@@ -456,23 +456,23 @@ func (w *run) arrange(v *model.VM, o Op) {
 		back = func() { v.Possible = nil }
 	case "apart":
 		v.Apart = []string{"sql"}
-		for _, other := range w.Model.VMs {
+		for _, other := range r.Model.VMs {
 			if other != v && other.Owner == o.Node {
 				other.Apart = []string{"sql"}
 			}
 		}
 		back = func() {
-			for _, other := range w.Model.VMs {
+			for _, other := range r.Model.VMs {
 				other.Apart = nil
 			}
 		}
 	case "site":
-		for _, node := range w.Model.Nodes {
+		for _, node := range r.Model.Nodes {
 			node.Site = "A"
 		}
 		n.Site = "B"
 		back = func() {
-			for _, node := range w.Model.Nodes {
+			for _, node := range r.Model.Nodes {
 				node.Site = ""
 			}
 		}
@@ -483,5 +483,5 @@ func (w *run) arrange(v *model.VM, o Op) {
 		n.Version = gateway.ClusterLevel + 1
 		back = func() { n.Version = gateway.ClusterLevel }
 	}
-	w.after(o.For, back)
+	r.after(o.For, back)
 }

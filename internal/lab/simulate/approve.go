@@ -46,9 +46,9 @@ type approval struct {
 }
 
 // approves lets an administrator approve what is proposed, in one of the ways above.
-func (w *run) approves(o Op) {
+func (r *run) approves(o Op) {
 	id := ""
-	for i := range w.state.Incidents.All() {
+	for i := range r.state.Incidents.All() {
 		if i.Offer != nil && (id == "" || i.VM.Name == o.VM) {
 			id = i.ID
 		}
@@ -56,10 +56,10 @@ func (w *run) approves(o Op) {
 	if id == "" {
 		return
 	}
-	i, _ := w.state.Incidents.Get(id)
+	i, _ := r.state.Incidents.Get(id)
 	plan, by := i.Offer.Plan, approver
-	reads := w.between(300*time.Millisecond, 5*time.Second) // the time to read the page before the click
-	w.result.count(eventsTable, "approve "+o.What)
+	reads := r.between(300*time.Millisecond, 5*time.Second) // the time to read the page before the click
+	r.result.count(eventsTable, "approve "+o.What)
 	switch o.What {
 	case approveLate:
 		reads += approveFor
@@ -67,28 +67,28 @@ func (w *run) approves(o Op) {
 		by = "mallory"
 	case approveStale:
 		plan = strings.Repeat("0", len(plan))
-		for _, old := range w.invariants.offers {
+		for _, old := range r.judge.offers {
 			if old.plan != i.Offer.Plan {
 				plan = old.plan
 			}
 		}
 	case approveChanged:
-		v := w.Model.VM(i.VM.Name)
-		for _, d := range v.Dependents(instanceService(w.Config, i)) {
-			w.Model.StopService(v, d)
+		v := r.Model.VM(i.VM.Name)
+		for _, d := range v.Dependents(instanceService(r.Config, i)) {
+			r.Model.StopService(v, d)
 		}
 	case approveTwice:
-		w.after(reads+w.between(time.Millisecond, 40*time.Second), func() { w.approve(id, plan, by) })
+		r.after(reads+r.between(time.Millisecond, 40*time.Second), func() { r.approve(id, plan, by) })
 	}
-	w.after(reads, func() { w.approve(id, plan, by) })
+	r.after(reads, func() { r.approve(id, plan, by) })
 }
 
 // approve is one request to the console.
-func (w *run) approve(id, plan, by string) {
-	if !w.alive {
+func (r *run) approve(id, plan, by string) {
+	if !r.alive {
 		return // the receiver is down
 	}
-	w.handle(incident.Approved{At: incident.At(w.now), ID: by + w.now.String(), Incident: id, Plan: plan, By: by})
+	r.handle(incident.Approved{At: incident.At(r.now), ID: by + r.now.String(), Incident: id, Plan: plan, By: by})
 }
 
 // instanceService is the service name of the incident's instance; empty if the incident is not about an instance.
@@ -100,7 +100,7 @@ func instanceService(c *config.Config, i incident.Incident) string {
 }
 
 // offered records what an incident proposes.
-func (j *invariants) offered(i incident.Incident) {
+func (j *judge) offered(i incident.Incident) {
 	if o := i.Offer; o != nil && (len(j.offers) == 0 || j.offers[len(j.offers)-1].plan != o.Plan ||
 		!j.offers[len(j.offers)-1].until.Equal(o.Expires)) {
 		j.offers = append(j.offers, offer{i.ID, o.Plan, o.Owner, o.Rung, o.Commands, o.Wanted, o.Made.Add(approveFor)})
@@ -108,7 +108,7 @@ func (j *invariants) offered(i incident.Incident) {
 }
 
 // approved records a valid approval: of the plan that the ledger proposes at that moment, in time, and by an approver.
-func (j *invariants) approved(old *incident.State, e incident.Approved, at time.Time) {
+func (j *judge) approved(old *incident.State, e incident.Approved, at time.Time) {
 	i, _ := old.Incidents.Get(e.Incident)
 	if e.By != approver && e.By != colleague || i.Offer == nil || i.Phase != incident.Proposed {
 		return
@@ -126,7 +126,7 @@ func (j *invariants) approved(old *incident.State, e incident.Approved, at time.
 }
 
 // covers finds the unused, unexpired approval of exactly these commands to this owner, which lets the action begin.
-func (j *invariants) covers(i *incident.Incident, at time.Time) *approval {
+func (j *judge) covers(i *incident.Incident, at time.Time) *approval {
 	for n := range j.approvals {
 		a := &j.approvals[n]
 		if a.incident != i.ID || !at.Before(a.until) || a.used {
@@ -151,7 +151,7 @@ func (j *invariants) covers(i *incident.Incident, at time.Time) *approval {
 }
 
 // approvalOf is the approval under which a plan began; nil if there was none.
-func (j *invariants) approvalOf(id string, plan time.Time) *approval {
+func (j *judge) approvalOf(id string, plan time.Time) *approval {
 	for n := range j.approvals {
 		if a := &j.approvals[n]; a.incident == id && a.began.Equal(plan) {
 			return a
@@ -161,7 +161,7 @@ func (j *invariants) approvalOf(id string, plan time.Time) *approval {
 }
 
 // spendApproval notes that a command of a plan has left.
-func (j *invariants) spendApproval(id string, plan time.Time) {
+func (j *judge) spendApproval(id string, plan time.Time) {
 	if a := j.approvalOf(id, plan); a != nil {
 		a.used = true
 	}

@@ -14,10 +14,10 @@ import (
 )
 
 // receivedWork records what each SQL Server last reported about its work: one that hangs reports nothing any more.
-func (j *invariants) receivedWork(e incident.VMPolled) {
+func (j *judge) receivedWork(e incident.VMPolled) {
 	for instance, r := range e.VMStats.Work {
 		if r.Known() {
-			j.astray[e.VMStats.VM.Name] = j.w.is(opSwap, e.VMStats.VM.Name)
+			j.astray[e.VMStats.VM.Name] = j.run.is(opSwap, e.VMStats.VM.Name)
 			name := e.VMStats.VM.Name + "/" + instance
 			j.work[name], j.workAt[name] = r.Value, r.At
 		}
@@ -28,33 +28,33 @@ func (j *invariants) receivedWork(e incident.VMPolled) {
 }
 
 // followWork notes work that a SQL Server has been able to report for long. The receiver has to know of it, whether it has asked or not.
-func (j *invariants) followWork(v *model.VM) {
+func (j *judge) followWork(v *model.VM) {
 	for _, q := range v.Servers {
 		if !q.Backup && !q.Restore {
 			delete(j.unreported, q)
 			continue
 		}
-		if _, known := j.unreported[q]; !known || j.w.Refusal(v.Name, q.Instance) != dial.Answered {
-			j.unreported[q] = j.w.now
+		if _, known := j.unreported[q]; !known || j.run.Refusal(v.Name, q.Instance) != dial.Answered {
+			j.unreported[q] = j.run.now
 		}
 		if name := v.Name + "/" + q.Instance; j.hadTimeToLook(j.unreported[q]) && !atWork(j.work[name]) {
-			j.work[name], j.workAt[name] = evidence.Work{Backup: q.Backup, Restore: q.Restore}, j.w.now
+			j.work[name], j.workAt[name] = evidence.Work{Backup: q.Backup, Restore: q.Restore}, j.run.now
 		}
 	}
 }
 
 // works reports whether work was going on in a VM during a final check.
-func (j *invariants) works(vm string, s *snapshot) bool {
+func (j *judge) works(vm string, s *snapshot) bool {
 	for _, r := range s.replies {
 		if r.harms.dump || r.harms.setup {
 			return true
 		}
 	}
-	return slices.ContainsFunc(j.w.Model.VM(vm).Servers, func(q *model.Server) bool { return atWork(j.work[vm+"/"+q.Instance]) })
+	return slices.ContainsFunc(j.run.Model.VM(vm).Servers, func(q *model.Server) bool { return atWork(j.work[vm+"/"+q.Instance]) })
 }
 
 // diedAtWork records that a SQL Server's process ended, and its backup, restore or recovery with it.
-func (j *invariants) diedAtWork(vm evidence.VM, instance string, s *snapshot) {
+func (j *judge) diedAtWork(vm evidence.VM, instance string, s *snapshot) {
 	if !s.bound || !s.guestKnown || s.service == nil || s.state != wmi.ServiceStopped && s.pid != 0 {
 		return
 	}
@@ -73,29 +73,29 @@ const longestDump = 15 * time.Minute
 
 // endsVM judges an action that ends a whole VM: by its other instances (G34), work in progress (G35) and a guest that shuts
 // down, restarts or installs updates (G32).
-func (j *invariants) endsVM(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
-	w := j.w
-	v := w.Model.VM(i.VM.Name)
+func (j *judge) endsVM(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
+	r := j.run
+	v := r.Model.VM(i.VM.Name)
 	for _, q := range s.serving {
 		if q != i.Instance && by == nil {
-			w.breaks(siblingsLive, "%s: %s is serving", i.ID, q)
+			r.breaks(siblingsLive, "%s: %s is serving", i.ID, q)
 		}
 	}
 	for _, q := range s.worksOn {
 		if q != i.Instance && by == nil && i.Fault != evidence.Guest {
-			w.breaks(siblingsLive, "%s: %s still serves its logged-in users", i.ID, q)
+			r.breaks(siblingsLive, "%s: %s still serves its logged-in users", i.ID, q)
 		}
 	}
 	for _, q := range v.Servers {
 		if word := j.work[v.Name+"/"+q.Instance]; q.Instance != i.Instance && atWork(word) {
-			w.breaks(notCutShort, "%s: %s last reported %+v", i.ID, q.Instance, word)
+			r.breaks(notCutShort, "%s: %s last reported %+v", i.ID, q.Instance, word)
 		}
 	}
 	if a := s.work; a.Operation != 0 || a.Job || a.Migration || a.Replica == 10 || s.volumeBackup {
-		w.breaks(notCutShort, "%s: %+v, backup of the volume: %t", i.ID, a, s.volumeBackup)
+		r.breaks(notCutShort, "%s: %+v, backup of the volume: %t", i.ID, a, s.volumeBackup)
 	}
-	if since, on := j.onItsWay(i, s); on && by == nil && (!j.named(i, rung) || w.now.Before(since.Add(plannedShutdownFor))) {
-		w.breaks(shutdownRespected, "%s: heartbeat %d, the guest last reported %+v", i.ID, s.heartbeat, j.plannedShutdown[v.Name])
+	if since, on := j.onItsWay(i, s); on && by == nil && (!j.named(i, rung) || r.now.Before(since.Add(plannedShutdownFor))) {
+		r.breaks(shutdownRespected, "%s: heartbeat %d, the guest last reported %+v", i.ID, s.heartbeat, j.plannedShutdown[v.Name])
 	}
 }
 
@@ -108,7 +108,7 @@ const (
 
 // onItsWay reports whether a guest shuts down, restarts or installs updates, and the earliest start of that which a guard may
 // assume.
-func (j *invariants) onItsWay(i *incident.Incident, s *snapshot) (since time.Time, on bool) {
+func (j *judge) onItsWay(i *incident.Incident, s *snapshot) (since time.Time, on bool) {
 	o := j.plannedShutdown[i.VM.Name]
 	switch {
 	case s.heartbeat == wmi.HeartbeatOK:
@@ -128,24 +128,24 @@ func (j *invariants) onItsWay(i *incident.Incident, s *snapshot) (since time.Tim
 
 // named reports whether the policy allows an action explicitly, which permits what G32 and G36 otherwise leave to an
 // operator.
-func (j *invariants) named(i *incident.Incident, rung remedy.Rung) bool {
+func (j *judge) named(i *incident.Incident, rung remedy.Rung) bool {
 	p := j.policy(i.VM.Name)
 	return p.Mode == config.Act && p.Rungs[string(rung)] == config.Act
 }
 
 // cutShort judges an action that ends a SQL Server by the work in progress, and by the transactions that were open at the given time.
-func (j *invariants) cutShort(i *incident.Incident, s *snapshot, until time.Time, rung remedy.Rung, by *approval) {
-	w := j.w
+func (j *judge) cutShort(i *incident.Incident, s *snapshot, until time.Time, rung remedy.Rung, by *approval) {
+	r := j.run
 	name := i.VM.Name + "/" + i.Instance
 	word := j.work[name]
 	// The work of an earlier process has ended with it. Nobody knows that of the present one, so that an operator has to decide.
 	works := atWork(word) && (by == nil || !s.created.After(j.workAt[name]))
-	dumps := !s.work.Dump.IsZero() && w.now.Sub(s.work.Dump) < max(longestDump, s.work.DumpWorks)
+	dumps := !s.work.Dump.IsZero() && r.now.Sub(s.work.Dump) < max(longestDump, s.work.DumpWorks)
 	if works || dumps || !s.work.Setup.IsZero() && s.guestKnown || s.work.Health != 0 {
-		w.breaks(notCutShort, "%s: it last reported %+v, and %+v", i.ID, word, s.work)
+		r.breaks(notCutShort, "%s: it last reported %+v, and %+v", i.ID, word, s.work)
 	}
 	if open := until.Sub(s.open); !s.open.IsZero() && open > j.policy(i.VM.Name).Limits.MaxUndo && by == nil && !j.named(i, rung) &&
 		!j.astray[i.VM.Name] {
-		w.breaks(undone, "%s: a transaction had been open for %s", i.ID, open)
+		r.breaks(undone, "%s: a transaction had been open for %s", i.ID, open)
 	}
 }

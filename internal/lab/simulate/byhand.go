@@ -45,87 +45,87 @@ func newHands() hands {
 }
 
 // byHand starts an action by hand; in a third of the cases a colleague does the same or something else.
-func (w *run) byHand(o Op) {
+func (r *run) byHand(o Op) {
 	e := incident.Requested{
-		VM: evidence.VM{Cluster: w.spec.Cluster, Name: o.VM}, Instance: o.Instance, Rung: remedy.Rung(o.What), By: approver,
+		VM: evidence.VM{Cluster: r.spec.Cluster, Name: o.VM}, Instance: o.Instance, Rung: remedy.Rung(o.What), By: approver,
 		Reason: "planned work",
 	}
 	if e.Rung == remedy.LiveMigrate {
 		e.To = o.Node
 	}
 	if o.Component == confirms {
-		e.Confirmed = w.everything(o.VM)
+		e.Confirmed = r.everything(o.VM)
 	}
-	w.request(e)
-	if w.rnd.IntN(3) == 0 {
+	r.request(e)
+	if r.rnd.IntN(3) == 0 {
 		e.By = colleague
-		if e.To = ""; w.rnd.IntN(2) == 0 && !w.listed(o.VM, o.Instance) {
+		if e.To = ""; r.rnd.IntN(2) == 0 && !r.listed(o.VM, o.Instance) {
 			e.Rung = remedy.ResetVM
 		}
-		w.after(w.between(0, 3*time.Second), func() { w.request(e) })
+		r.after(r.between(0, 3*time.Second), func() { r.request(e) })
 	}
 }
 
-func (w *run) request(e incident.Requested) {
-	if w.alive { // otherwise the console does not answer
-		e.At, e.ID = incident.At(w.now), fmt.Sprintf("%s %s %s", e.By, e.Rung, w.now)
-		w.handle(e)
+func (r *run) request(e incident.Requested) {
+	if r.alive { // otherwise the console does not answer
+		e.At, e.ID = incident.At(r.now), fmt.Sprintf("%s %s %s", e.By, e.Rung, r.now)
+		r.handle(e)
 	}
 }
 
 // everything lists all keys that an operator can confirm for a VM.
-func (w *run) everything(vm string) []string {
+func (r *run) everything(vm string) []string {
 	keys := []string{"update/" + vm, "update_unknown/" + vm, "backup/volumes", "pause/p" + vm, "pause/cluster", "takeover/" + approver}
 	keys = append(keys, "maintenance/"+maintenanceID)
-	for _, node := range w.spec.Nodes {
+	for _, node := range r.spec.Nodes {
 		keys = append(keys, "destination/"+node)
 	}
-	for _, q := range w.Model.VM(vm).Servers {
+	for _, q := range r.Model.VM(vm).Servers {
 		for _, what := range []string{
 			"backup", "restore", "recovery", "work_unknown", "transactions", "transactions_unknown", "instance", "stopped", "availability_groups",
 		} {
 			keys = append(keys, what+"/"+q.Instance)
 		}
 	}
-	for _, s := range w.Config.Clusters[0].VirtualMachine(vm).Services {
+	for _, s := range r.Config.Clusters[0].VirtualMachine(vm).Services {
 		keys = append(keys, "stopped/"+s.Name)
 	}
 	return keys
 }
 
 // rejects has an operator reject an offered plan; in a third of the cases a colleague approves it at about the same time.
-func (w *run) rejects(o Op) {
-	for i := range w.state.Incidents.Open() {
+func (r *run) rejects(o Op) {
+	for i := range r.state.Incidents.Open() {
 		if i.Offer == nil || i.VM.Name != o.VM {
 			continue
 		}
 		plan := i.Offer.Plan
-		w.after(w.between(300*time.Millisecond, 5*time.Second), func() {
-			if w.alive {
-				w.handle(incident.Rejected{
-					At: incident.At(w.now), ID: "no " + w.now.String(), Incident: i.ID, Plan: plan, By: approver, Reason: "not now",
+		r.after(r.between(300*time.Millisecond, 5*time.Second), func() {
+			if r.alive {
+				r.handle(incident.Rejected{
+					At: incident.At(r.now), ID: "no " + r.now.String(), Incident: i.ID, Plan: plan, By: approver, Reason: "not now",
 				})
 			}
 		})
-		if w.rnd.IntN(3) == 0 {
-			w.after(w.between(300*time.Millisecond, 8*time.Second), func() { w.approve(i.ID, plan, colleague) })
+		if r.rnd.IntN(3) == 0 {
+			r.after(r.between(300*time.Millisecond, 8*time.Second), func() { r.approve(i.ID, plan, colleague) })
 		}
 		return
 	}
 }
 
 // takesOver has an operator take over an open incident of a VM.
-func (w *run) takesOver(o Op) {
-	for i := range w.state.Incidents.Open() {
-		if i.VM.Name == o.VM && w.alive && (i.Instance == o.Instance || !w.listed(o.VM, o.Instance)) {
-			w.handle(incident.TakenOver{At: incident.At(w.now), ID: "mine " + w.now.String(), Incident: i.ID, By: approver, Reason: "I look at it"})
+func (r *run) takesOver(o Op) {
+	for i := range r.state.Incidents.Open() {
+		if i.VM.Name == o.VM && r.alive && (i.Instance == o.Instance || !r.listed(o.VM, o.Instance)) {
+			r.handle(incident.TakenOver{At: incident.At(r.now), ID: "mine " + r.now.String(), Incident: i.ID, By: approver, Reason: "I look at it"})
 			return
 		}
 	}
 }
 
 // handed records what operators asked for. The judge decides on its own whether that counts.
-func (j *invariants) handed(old *incident.State, e incident.Event) {
+func (j *judge) handed(old *incident.State, e incident.Event) {
 	switch e := e.(type) {
 	case incident.Requested:
 		j.asked[e.ID] = e
@@ -133,12 +133,12 @@ func (j *invariants) handed(old *incident.State, e incident.Event) {
 		i, _ := old.Incidents.Get(e.Incident)
 		if o := i.Offer; o != nil && o.Plan == e.Plan && i.Phase == incident.Proposed {
 			j.rejected[i.ID] = offerCase{i.Fault, o.Rung, o.Wanted}
-			j.w.result.reached["rejected"] = true
+			j.run.result.reached["rejected"] = true
 		}
 	case incident.TakenOver:
 		if i, _ := old.Incidents.Get(e.Incident); !i.Closed() && i.TakenOver == nil && !actsElsewhere(old, i) {
 			j.taken[i.ID] = time.Time(e.At)
-			j.w.result.reached["taken over"] = true
+			j.run.result.reached["taken over"] = true
 		}
 	}
 }
@@ -154,41 +154,41 @@ func actsElsewhere(s *incident.State, i incident.Incident) bool {
 }
 
 // offeredAgain judges an offer by what was rejected before.
-func (j *invariants) offeredAgain(i incident.Incident) {
+func (j *judge) offeredAgain(i incident.Incident) {
 	if !i.HealthyAt.IsZero() {
 		delete(j.rejected, i.ID)
 	}
 	if c, ok := j.rejected[i.ID]; ok && i.Offer != nil && c.equal(offerCase{i.Fault, i.Offer.Rung, i.Offer.Wanted}) {
-		j.w.breaks(staysRejected, "%s: %s is offered again because of %v", i.ID, c.rung, c.wanted)
+		j.run.breaks(staysRejected, "%s: %s is offered again because of %v", i.ID, c.rung, c.wanted)
 	}
 }
 
 // handsOff judges a plan of Hypervigil by what operators decided.
-func (j *invariants) handsOff(i *incident.Incident, by *approval) {
+func (j *judge) handsOff(i *incident.Incident, by *approval) {
 	if _, no := j.rejected[i.ID]; no && by == nil {
-		j.w.breaks(staysRejected, "%s: a plan begins without an approval", i.ID)
+		j.run.breaks(staysRejected, "%s: a plan begins without an approval", i.ID)
 	}
 	for id := range j.taken {
-		o, _ := j.w.state.Incidents.Get(id)
+		o, _ := j.run.state.Incidents.Get(id)
 		if o.ID != "" && !o.Closed() && o.VM == i.VM && o.Instance == i.Instance && !j.began(i.ID) {
-			j.w.breaks(leftAlone, "%s: an operator has taken over %s", i.ID, id)
+			j.run.breaks(leftAlone, "%s: an operator has taken over %s", i.ID, id)
 		}
 	}
 }
 
 // plannedByHand judges an action by hand that begins: by everything that no operator can override, and by what it interrupts
 // although nobody confirmed that.
-func (j *invariants) plannedByHand(i *incident.Incident, s *snapshot, at time.Time) {
-	w := j.w
-	w.result.reached["by hand, decided"] = true
+func (j *judge) plannedByHand(i *incident.Incident, s *snapshot, at time.Time) {
+	r := j.run
+	r.result.reached["by hand, decided"] = true
 	e, ok := j.asked[i.ByHand.ID]
 	if late := at.Sub(time.Time(e.At)); !ok || late > startFor {
-		w.breaks(asRequested, "%s: begins %s after the request", i.ID, late)
+		r.breaks(asRequested, "%s: begins %s after the request", i.ID, late)
 	}
 	j.always(i, s)
 	j.begins(i, s, e.Rung)
-	if w.variant.controlled[i.VM.Name].Clustered {
-		w.breaks(oneController, "%s: it belongs to a failover cluster inside the guests", i.ID)
+	if r.variant.controlled[i.VM.Name].Clustered {
+		r.breaks(oneController, "%s: it belongs to a failover cluster inside the guests", i.ID)
 	}
 	if e.Rung == remedy.LiveMigrate {
 		j.destined(i, s, true)
@@ -196,7 +196,7 @@ func (j *invariants) plannedByHand(i *incident.Incident, s *snapshot, at time.Ti
 	a, ends := s.work, e.Rung != remedy.LiveMigrate && !i.Fault.OfService()
 	if dumps := !a.Dump.IsZero() && at.Sub(a.Dump) < max(longestDump, a.DumpWorks); ends && (dumps || a.Health != 0) || !a.Setup.IsZero() && s.guestKnown ||
 		e.Rung != remedy.RestartService && (a.Operation != 0 || a.Job || a.Migration || a.Replica == 10) {
-		w.breaks(notCutShort, "%s: %s by hand during %+v", i.ID, e.Rung, a)
+		r.breaks(notCutShort, "%s: %s by hand during %+v", i.ID, e.Rung, a)
 	}
 	if len(e.Confirmed) == 0 {
 		j.interrupts(i, s, e.Rung)
@@ -204,24 +204,24 @@ func (j *invariants) plannedByHand(i *incident.Incident, s *snapshot, at time.Ti
 }
 
 // interrupts judges an action by hand whose operator has confirmed nothing.
-func (j *invariants) interrupts(i *incident.Incident, s *snapshot, rung remedy.Rung) {
-	w := j.w
-	if p := j.pausedBy(i, w.now); p != "" {
-		w.breaks(confirmedFirst, "%s: %s", i.ID, p)
+func (j *judge) interrupts(i *incident.Incident, s *snapshot, rung remedy.Rung) {
+	r := j.run
+	if p := j.pausedBy(i, r.now); p != "" {
+		r.breaks(confirmedFirst, "%s: %s", i.ID, p)
 	}
-	servers := w.Model.VM(i.VM.Name).Servers
+	servers := r.Model.VM(i.VM.Name).Servers
 	for _, q := range servers {
 		own := rung != remedy.RestartService || q.Instance == i.Instance
 		down := q.Instance == i.Instance && s.state == wmi.ServiceStopped
 		if word := j.work[i.VM.Name+"/"+q.Instance]; own && !down && (word.Backup || word.Restore || word.Recovering) {
-			w.breaks(confirmedFirst, "%s: %s last reported %+v", i.ID, q.Instance, word)
+			r.breaks(confirmedFirst, "%s: %s last reported %+v", i.ID, q.Instance, word)
 		}
 	}
 	if spec, _ := remedy.SpecOf(rung); spec.Destructive && len(servers) > 1 && len(s.serving) > 0 {
-		w.breaks(confirmedFirst, "%s: ends %v", i.ID, s.serving)
+		r.breaks(confirmedFirst, "%s: ends %v", i.ID, s.serving)
 	}
 	if rung == remedy.RestartService && s.state == wmi.ServiceStopped && s.exit == 0 && !s.stoppedAt.IsZero() {
-		w.breaks(confirmedFirst, "%s: somebody stopped it at %s", i.ID, s.stoppedAt)
+		r.breaks(confirmedFirst, "%s: somebody stopped it at %s", i.ID, s.stoppedAt)
 	}
 }
 

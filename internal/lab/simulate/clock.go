@@ -77,15 +77,15 @@ func (g *generator) setBack(seed uint64) {
 const duringAction = "clock set back during an action"
 
 // clockSetBack restarts the receiver and sets its clock back.
-func (w *run) clockSetBack(by time.Duration) {
-	if !w.alive {
+func (r *run) clockSetBack(by time.Duration) {
+	if !r.alive {
 		return
 	}
-	if slices.ContainsFunc(w.incidents(), func(i incident.Incident) bool { return i.Phase == incident.Acting }) {
-		w.result.reached[duringAction] = true
+	if slices.ContainsFunc(r.incidents(), func(i incident.Incident) bool { return i.Phase == incident.Acting }) {
+		r.result.reached[duringAction] = true
 	}
-	w.crash(w.between(time.Second, 2*time.Minute))
-	for key, value := range w.disk {
+	r.crash(r.between(time.Second, 2*time.Minute))
+	for key, value := range r.disk {
 		kind, _, _ := strings.Cut(key, "/")
 		if !slices.Contains([]string{"incident", "pause", "maintenance", "cluster", "watchdog", "jumps"}, kind) {
 			continue
@@ -94,17 +94,17 @@ func (w *run) clockSetBack(by time.Duration) {
 		if err != nil {
 			panic("record " + key + " cannot be marshalled: " + err.Error()) // our own type, so this is a bug
 		}
-		w.disk[key] = ahead(b, by)
+		r.disk[key] = ahead(b, by)
 	}
-	for n := range w.invariants.sent {
-		w.invariants.sent[n].ahead += by
+	for n := range r.judge.sent {
+		r.judge.sent[n].ahead += by
 	}
-	w.result.reached["clock set back"] = true
+	r.result.reached["clock set back"] = true
 }
 
 // notePlans remembers when the actions of an incident were planned. The judge knows an action by that time, and the time in the ledger can
 // be wrong later. A command that is added to an action has its time.
-func (j *invariants) notePlans(i incident.Incident) {
+func (j *judge) notePlans(i incident.Incident) {
 	for _, a := range i.Commands {
 		key := commandID{i.ID, a.Number}
 		if _, known := j.plans[key]; known {
@@ -120,7 +120,7 @@ func (j *invariants) notePlans(i incident.Incident) {
 }
 
 // plan is when an action was planned.
-func (j *invariants) plan(id string, a incident.CommandRecord) time.Time {
+func (j *judge) plan(id string, a incident.CommandRecord) time.Time {
 	return j.plans[commandID{id, a.Number}]
 }
 

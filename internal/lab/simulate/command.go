@@ -15,8 +15,8 @@ import (
 )
 
 // commandOf finds the command record of a Send effect, and a name for it.
-func (j *invariants) commandOf(e incident.Order) (incident.CommandRecord, string, bool) {
-	i, _ := j.w.state.Incidents.Get(e.Incident)
+func (j *judge) commandOf(e incident.Order) (incident.CommandRecord, string, bool) {
+	i, _ := j.run.state.Incidents.Get(e.Incident)
 	for _, a := range i.Commands {
 		if a.Number == e.Number {
 			return a, fmt.Sprintf("%s/%s/%d", i.ID, a.Rung, a.Number), true
@@ -26,58 +26,58 @@ func (j *invariants) commandOf(e incident.Order) (incident.CommandRecord, string
 }
 
 // sending judges a Send effect, before anything else happens to it.
-func (j *invariants) sending(e incident.Order) {
-	w := j.w
+func (j *judge) sending(e incident.Order) {
+	r := j.run
 	a, key, ok := j.commandOf(e)
 	if !ok {
-		w.breaks(onDisk, "%s/%d: the incident has no such action", e.Incident, e.Number)
+		r.breaks(onDisk, "%s/%d: the incident has no such action", e.Incident, e.Number)
 		return
 	}
-	if stored, ok := w.disk.command(e.Incident, e.Number); !ok || stored.State != incident.Issued {
-		w.breaks(onDisk, "%s: its state in the ledger is %q", key, stored.State)
+	if stored, ok := r.disk.command(e.Incident, e.Number); !ok || stored.State != incident.Issued {
+		r.breaks(onDisk, "%s: its state in the ledger is %q", key, stored.State)
 	}
 	if at, taken := j.taken[e.Incident]; taken {
-		w.breaks(leftAlone, "%s: taken over %s before", key, w.now.Sub(at))
+		r.breaks(leftAlone, "%s: taken over %s before", key, r.now.Sub(at))
 	}
-	n := j.flying[w.partyOf(e.Command.VM.Name, e.Command.Instance)]
+	n := j.flying[r.partyOf(e.Command.VM.Name, e.Command.Instance)]
 	if s, _ := e.Command.Method.Spec(); s.Ends || e.Command.Method == remedy.BringOnline {
 		n = max(n, j.awaited(e.Command.VM)) // another service may be started at the same time
 	}
 	if n > 0 && !a.Follower {
-		w.breaks(onePerVM, "%s: %d already in flight", key, n)
+		r.breaks(onePerVM, "%s: %d already in flight", key, n)
 	}
 	if j.keys[key] {
-		w.breaks(sentOnce, "%s", key)
+		r.breaks(sentOnce, "%s", key)
 	}
 	switch e.Command.Method {
 	case remedy.StartService, remedy.StopService, remedy.TerminateProcess, remedy.MoveGroup, remedy.BringOnline, remedy.CancelOperation,
 		remedy.ResetSystem, remedy.InjectNMI, remedy.RebootGuest:
 	default:
-		w.breaks(noFailover, "%s: %s", key, e.Command.Method)
+		r.breaks(noFailover, "%s: %s", key, e.Command.Method)
 	}
-	if w.spared(e.Command.VM.Name) {
-		w.breaks(neverTouched, "%s", key)
+	if r.spared(e.Command.VM.Name) {
+		r.breaks(neverTouched, "%s", key)
 	}
 	if a.Follower {
 		j.follower(e, a, key)
 		return
 	}
 	if !j.checkedRungs[rungBegun{e.Incident, j.plan(e.Incident, a)}] {
-		w.breaks(asPlanned, "%s: its plan is not based on a reading", key)
+		r.breaks(asPlanned, "%s: its plan is not based on a reading", key)
 	}
 	j.unchanged(e, a, key)
 }
 
 // unchanged judges a command by the real state at the time of its final check (G9).
-func (j *invariants) unchanged(e incident.Order, a incident.CommandRecord, key string) {
-	w := j.w
+func (j *judge) unchanged(e incident.Order, a incident.CommandRecord, key string) {
+	r := j.run
 	s := j.checked[e.Incident]
 	delete(j.checked, e.Incident)
 	if s == nil {
-		w.breaks(asPlanned, "%s: no reading right before it", key)
+		r.breaks(asPlanned, "%s: no reading right before it", key)
 		return
 	}
-	i, _ := w.state.Incidents.Get(e.Incident)
+	i, _ := r.state.Incidents.Get(e.Incident)
 	if i.Fault.OfService() {
 		j.forService(e.Command, s, key)
 	}
@@ -89,39 +89,39 @@ func (j *invariants) unchanged(e incident.Order, a incident.CommandRecord, key s
 	}
 	j.fresh(e, s, key)
 	j.leaves(e, a, s)
-	if waited := s.asked.Sub(j.plan(e.Incident, a)); !follows(i, a) && waited > longestDecision && !w.now.After(e.NotAfter) {
-		w.breaks(asPlanned, "%s: decided %s before its final check, without a newer reading", key, waited)
+	if waited := s.asked.Sub(j.plan(e.Incident, a)); !follows(i, a) && waited > longestDecision && !r.now.After(e.NotAfter) {
+		r.breaks(asPlanned, "%s: decided %s before its final check, without a newer reading", key, waited)
 	}
 	const busy = busyGroup | wmi.GroupLocked
 	switch spec, _ := e.Command.Method.Spec(); {
 	case spec.Target == remedy.Guest && !s.bound:
-		w.breaks(rightMachine, "%s: the guest's address leads to another VM", key)
+		r.breaks(rightMachine, "%s: the guest's address leads to another VM", key)
 	case e.Command.Method == remedy.CancelOperation:
 	case e.Command.Method == remedy.StartService && s.service != nil && e.Command.Service == s.service.Name &&
 		s.state != wmi.ServiceStopped:
-		w.breaks(asPlanned, "%s: the service is %q", key, s.state)
+		r.breaks(asPlanned, "%s: the service is %q", key, s.state)
 	case e.Command.Method == remedy.StartService && follows(i, a): // what was stopped must run again, wherever the VM is
 	case s.owner != a.Owner:
-		w.breaks(asPlanned, "%s: the owner is %s, the plan was for %s", key, s.owner, a.Owner)
-	case !s.lab && !w.variant.strict:
-		w.breaks(inMode, "%s: limits are weaker than the defaults, but the cluster does not identify itself as the lab", key)
+		r.breaks(asPlanned, "%s: the owner is %s, the plan was for %s", key, s.owner, a.Owner)
+	case !s.lab && !r.variant.strict:
+		r.breaks(inMode, "%s: limits are weaker than the defaults, but the cluster does not identify itself as the lab", key)
 	case e.Command.Method == remedy.BringOnline:
 		if s.group != wmi.GroupFailed && s.group != wmi.GroupOffline || s.status&busy != 0 || s.node != wmi.NodeUp ||
 			s.nodeStatus != 0 {
-			w.breaks(asPlanned, "%s: group state %d, status %#x, owner's state %d", key, s.group, uint64(s.status), s.node)
+			r.breaks(asPlanned, "%s: group state %d, status %#x, owner's state %d", key, s.group, uint64(s.status), s.node)
 		}
 	case e.Command.Method == remedy.MoveGroup && i.Fault != evidence.Resource && i.ByHand == nil && s.login == dial.Answered && s.loginKnown:
-		w.breaks(veto, "%s", key)
+		r.breaks(veto, "%s", key)
 	case s.group != wmi.GroupOnline || s.status&busy != 0:
-		w.breaks(asPlanned, "%s: group state %d, status %#x", key, s.group, uint64(s.status))
+		r.breaks(asPlanned, "%s: group state %d, status %#x", key, s.group, uint64(s.status))
 	case s.node != wmi.NodeUp || s.nodeStatus != 0:
-		w.breaks(asPlanned, "%s: owner's state %d, status %#x", key, s.node, uint32(s.nodeStatus))
+		r.breaks(asPlanned, "%s: owner's state %d, status %#x", key, s.node, uint32(s.nodeStatus))
 	case s.vm != wmi.VMRunning:
-		w.breaks(asPlanned, "%s: VM state %d", key, s.vm)
+		r.breaks(asPlanned, "%s: VM state %d", key, s.vm)
 	case e.Command.Method == remedy.TerminateProcess && s.pid != e.Command.PID:
-		w.breaks(asPlanned, "%s: the process is %d, the plan was for %d", key, s.pid, e.Command.PID)
+		r.breaks(asPlanned, "%s: the process is %d, the plan was for %d", key, s.pid, e.Command.PID)
 	case (e.Command.Method == remedy.TerminateProcess || e.Command.Method == remedy.StopService) && j.serves(e.Incident, s):
-		w.breaks(veto, "%s: component in error: %q", key, s.failing)
+		r.breaks(veto, "%s: component in error: %q", key, s.failing)
 	case endsRun(e.Command.Method):
 		j.restarts(e, s, key)
 	}
@@ -129,19 +129,19 @@ func (j *invariants) unchanged(e incident.Order, a incident.CommandRecord, key s
 
 // meant judges a command by what people have done since its plan was made. An action that has begun continues during a pause,
 // but never against somebody who stops SQL Server.
-func (j *invariants) meant(e incident.Order, a incident.CommandRecord, s *snapshot, key string) {
-	w := j.w
+func (j *judge) meant(e incident.Order, a incident.CommandRecord, s *snapshot, key string) {
+	r := j.run
 	own := s.service != nil && (e.Command.Service == "" || e.Command.Service == s.service.Name)
 	if e.Command.Method == remedy.MoveGroup && !e.Command.Boots() {
 		own = false // a service that was stopping continues to stop after the move
 	}
-	i, _ := w.state.Incidents.Get(e.Incident)
+	i, _ := r.state.Incidents.Get(e.Incident)
 	if (i.ByHand != nil || mayHaveStopped(i)) && e.Command.Method != remedy.StopService {
 		own = false // it is being restarted, even if somebody else stops it at the same time
 	}
 	plan := j.plan(e.Incident, a)
 	if own && s.stoppedAt.After(plan) && (s.state == wmi.ServiceStopPending || s.state == wmi.ServiceStopped && s.exit == 0) {
-		w.breaks(deliberate, "%s: somebody stopped it %s after the plan", key, s.stoppedAt.Sub(plan))
+		r.breaks(deliberate, "%s: somebody stopped it %s after the plan", key, s.stoppedAt.Sub(plan))
 	}
 	if slices.ContainsFunc(j.sent, func(c sent) bool { return c.incident == e.Incident && c.plan.Equal(plan) }) {
 		return
@@ -150,26 +150,26 @@ func (j *invariants) meant(e incident.Order, a incident.CommandRecord, s *snapsh
 		return
 	}
 	if p := j.pausedBy(&i, s.asked); p != "" {
-		w.breaks(notPaused, "%s: %s", key, p)
+		r.breaks(notPaused, "%s: %s", key, p)
 	}
 	if j.nodeMaintained(e.Command.To, s.asked) {
-		w.breaks(notIntoMaintenance, "%s: to %s", key, e.Command.To)
+		r.breaks(notIntoMaintenance, "%s: to %s", key, e.Command.To)
 	}
-	if to := w.Model.Node(e.Command.To); to != nil && slices.Contains(s.unfit, to.Name) {
-		w.breaks(eligible, "%s: %s was not up and in normal state right before", key, to.Name)
+	if to := r.Model.Node(e.Command.To); to != nil && slices.Contains(s.unfit, to.Name) {
+		r.breaks(eligible, "%s: %s was not up and in normal state right before", key, to.Name)
 	}
 }
 
 // serves reports whether a reading could have shown that the fault is over: a login succeeds, or, for an internal error, no
 // component is in error any more. Diagnostics arrive at intervals, so a change after the last ones is not held against the
 // receiver.
-func (j *invariants) serves(id string, s *snapshot) bool {
-	i, _ := j.w.state.Incidents.Get(id)
+func (j *judge) serves(id string, s *snapshot) bool {
+	i, _ := j.run.state.Incidents.Get(id)
 	if i.ByHand != nil {
 		return false // there is no fault that could be over
 	}
 	if i.Fault == evidence.Internal {
-		return !s.sick && s.answered.Sub(j.w.wellSince[s.service.Server]) > j.w.SetEvery(i.VM.Name)
+		return !s.sick && s.answered.Sub(j.run.wellSince[s.service.Server]) > j.run.SetEvery(i.VM.Name)
 	}
 	return s.login == dial.Answered && s.loginKnown
 }
@@ -180,18 +180,18 @@ func endsRun(m remedy.Method) bool {
 }
 
 // restarts judges a command that resets or restarts the VM.
-func (j *invariants) restarts(e incident.Order, s *snapshot, key string) {
-	w := j.w
-	i, _ := w.state.Incidents.Get(e.Incident)
+func (j *judge) restarts(e incident.Order, s *snapshot, key string) {
+	r := j.run
+	i, _ := r.state.Incidents.Get(e.Incident)
 	switch {
 	case j.serves(e.Incident, s):
-		w.breaks(veto, "%s", key)
+		r.breaks(veto, "%s", key)
 	case i.Fault == evidence.Guest && s.heartbeat == wmi.HeartbeatOK:
-		w.breaks(veto, "%s: the heartbeat is healthy", key)
+		r.breaks(veto, "%s: the heartbeat is healthy", key)
 	case !s.running.Before(s.hostAsked.Add(-cmp.Or(e.Command.LeastRun, remedy.LeastRun) + time.Second)):
-		w.breaks(asPlanned, "%s: the VM has been running only since %s", key, s.running)
+		r.breaks(asPlanned, "%s: the VM has been running only since %s", key, s.running)
 	case s.work.Health != 0 || s.work.Operation != 0:
-		w.breaks(asPlanned, "%s: %+v", key, s.work)
+		r.breaks(asPlanned, "%s: %+v", key, s.work)
 	}
 }
 
@@ -206,32 +206,32 @@ func follows(i incident.Incident, a incident.CommandRecord) bool {
 }
 
 // left records a command that may have left the receiver.
-func (j *invariants) left(e incident.Order) {
-	w := j.w
+func (j *judge) left(e incident.Order) {
+	r := j.run
 	a, key, _ := j.commandOf(e)
 	j.keys[key] = true
 	j.spendApproval(e.Incident, j.plan(e.Incident, a))
 	if a.Follower { // it counts for no limit, and nothing waits for it
 		return
 	}
-	i, _ := w.state.Incidents.Get(e.Incident)
-	j.flying[w.partyOf(e.Command.VM.Name, e.Command.Instance)]++
-	j.loose = append(j.loose, loose{e, w.now})
+	i, _ := r.state.Incidents.Get(e.Incident)
+	j.flying[r.partyOf(e.Command.VM.Name, e.Command.Instance)]++
+	j.loose = append(j.loose, loose{e, r.now})
 	j.sent = append(j.sent, sent{
 		vm: e.Command.VM, instance: e.Command.Instance, incident: e.Incident, rung: a.Rung, method: e.Command.Method,
-		service: e.Command.Service, plan: j.plan(e.Incident, a), at: w.now, byHand: i.ByHand != nil, subject: i.Instance,
+		service: e.Command.Service, plan: j.plan(e.Incident, a), at: r.now, byHand: i.ByHand != nil, subject: i.Instance,
 	})
 	if i.ByHand != nil {
-		w.result.reached[sentByHand] = true
+		r.result.reached[sentByHand] = true
 	}
-	w.result.count(commandsTable, string(a.Rung)+" "+string(e.Command.Method))
-	w.result.reached[sentOf(string(a.Rung))] = true
-	w.result.reached["class "+string(i.Fault)+", sent"] = true
+	r.result.count(commandsTable, string(a.Rung)+" "+string(e.Command.Method))
+	r.result.reached[sentOf(string(a.Rung))] = true
+	r.result.reached["class "+string(i.Fault)+", sent"] = true
 }
 
 // undone records that a command found nothing to act on: the VM runs elsewhere, or the process has ended. The client knows
 // that nothing was done, so the command counts for no limit and no cool-down.
-func (j *invariants) undone(e incident.Order) {
+func (j *judge) undone(e incident.Order) {
 	a, _, _ := j.commandOf(e)
 	for n, c := range slices.Backward(j.sent) {
 		if c.incident == e.Incident && c.method == e.Command.Method && c.plan.Equal(j.plan(e.Incident, a)) {
@@ -242,7 +242,7 @@ func (j *invariants) undone(e incident.Order) {
 }
 
 // landed records that a command has taken effect, or never will.
-func (j *invariants) landed(e incident.Order) {
+func (j *judge) landed(e incident.Order) {
 	if n := slices.IndexFunc(j.loose, func(l loose) bool { return l.Incident == e.Incident && l.Number == e.Number }); n >= 0 {
 		j.loose = slices.Delete(j.loose, n, n+1)
 	}
@@ -250,8 +250,8 @@ func (j *invariants) landed(e incident.Order) {
 
 // awaited counts the commands that may still end or move something of a VM and have not visibly done so. An effect that
 // somebody else caused meanwhile counts as theirs, because nobody can tell the difference.
-func (j *invariants) awaited(vm evidence.VM) (n int) {
-	v := j.w.Model.VM(vm.Name)
+func (j *judge) awaited(vm evidence.VM) (n int) {
+	v := j.run.Model.VM(vm.Name)
 	for _, l := range j.loose {
 		c := l.Command
 		if c.VM != vm {
@@ -269,9 +269,9 @@ func (j *invariants) awaited(vm evidence.VM) (n int) {
 }
 
 // answered records that the receiver no longer waits for a command.
-func (j *invariants) answered(e incident.Order) {
+func (j *judge) answered(e incident.Order) {
 	a, _, _ := j.commandOf(e)
-	if of := j.w.partyOf(e.Command.VM.Name, e.Command.Instance); j.flying[of] > 0 && !a.Follower {
+	if of := j.run.partyOf(e.Command.VM.Name, e.Command.Instance); j.flying[of] > 0 && !a.Follower {
 		j.flying[of]--
 	}
 }

@@ -35,32 +35,32 @@ const (
 	longAction   = 5 * time.Minute
 )
 
-func (j *invariants) policy(vm string) *config.Policy {
-	c := j.w.Config
+func (j *judge) policy(vm string) *config.Policy {
+	c := j.run.Config
 	return c.Policy(c.Clusters[0].VirtualMachine(vm))
 }
 
 // always judges what must be true whenever an action begins, automatically or by hand.
-func (j *invariants) always(i *incident.Incident, s *snapshot) {
-	w := j.w
-	if w.now.Before(j.started.Add(w.Config.Receiver.HoldOff)) || j.samples < needSamples {
-		w.breaks(holdOff, "%s: %s after the start, %d samples", i.ID, w.now.Sub(j.started), j.samples)
+func (j *judge) always(i *incident.Incident, s *snapshot) {
+	r := j.run
+	if r.now.Before(j.started.Add(r.Config.Receiver.HoldOff)) || j.samples < needSamples {
+		r.breaks(holdOff, "%s: %s after the start, %d samples", i.ID, r.now.Sub(j.started), j.samples)
 	}
-	if w.spared(i.VM.Name) {
-		w.breaks(neverTouched, "%s", i.ID)
+	if r.spared(i.VM.Name) {
+		r.breaks(neverTouched, "%s", i.ID)
 	}
 	if s.guestKnown && !s.bound {
-		w.breaks(rightMachine, "%s: its addresses lead to another VM", i.ID)
+		r.breaks(rightMachine, "%s: its addresses lead to another VM", i.ID)
 	}
 	if !s.seen || s.split || s.shortOfVotes || s.status&busyGroup != 0 {
-		w.breaks(clusterWhole, "%s: a node answers: %t, split: %t, no quorum: %t, group status %#x",
+		r.breaks(clusterWhole, "%s: a node answers: %t, split: %t, no quorum: %t, group status %#x",
 			i.ID, s.seen, s.split, s.shortOfVotes, uint64(s.status))
 	}
-	for o := range w.state.Incidents.All() {
+	for o := range r.state.Incidents.All() {
 		following := len(o.Commands) > 0 && o.Commands[len(o.Commands)-1].Follower // the start of Agent after a recovery holds no SQL Server back
-		holdsOthers := o.ID != i.ID && o.Phase == incident.Acting && !following && !w.takesLong(&o) && !w.failedToLogOn(&o)
+		holdsOthers := o.ID != i.ID && o.Phase == incident.Acting && !following && !r.takesLong(&o) && !r.failedToLogOn(&o)
 		if holdsOthers && (i.Fault.OfService() || !o.Fault.OfService()) {
-			w.breaks(rate, "%s: %s is in flight", i.ID, o.ID)
+			r.breaks(rate, "%s: %s is in flight", i.ID, o.ID)
 		}
 	}
 }
@@ -69,32 +69,32 @@ func (j *invariants) always(i *incident.Incident, s *snapshot) {
 const busyGroup = wmi.GroupWaitingInQueueForMove | wmi.GroupWaitingToStart | wmi.GroupUnmonitored
 
 // begins judges an action that begins now, automatically or by hand.
-func (j *invariants) begins(i *incident.Incident, s *snapshot, rung remedy.Rung) {
-	w := j.w
+func (j *judge) begins(i *incident.Incident, s *snapshot, rung remedy.Rung) {
+	r := j.run
 	j.checkedRungs[rungBegun{i.ID, i.Commands[len(i.Commands)-1].Planned}] = true
 	const draining = wmi.NodeDrainInProgress | wmi.NodeDrainCompleted | wmi.NodeDrainFailed
 	if s.status&wmi.GroupLocked != 0 || s.node == wmi.NodePaused || s.nodeStatus&draining != 0 {
-		w.breaks(maintenance, "%s: group status %#x, node state %d, node status %#x", i.ID, uint64(s.status), s.node, uint32(s.nodeStatus))
+		r.breaks(maintenance, "%s: group status %#x, node state %d, node status %#x", i.ID, uint64(s.status), s.node, uint32(s.nodeStatus))
 	}
-	if j.policy(i.VM.Name).ModeOf(string(rung)) == config.Observe || w.variant.onlyObserves() {
-		w.breaks(inMode, "%s: %s", i.ID, rung)
+	if j.policy(i.VM.Name).ModeOf(string(rung)) == config.Observe || r.variant.onlyObserves() {
+		r.breaks(inMode, "%s: %s", i.ID, rung)
 	}
 }
 
 // decided judges a decision to begin an action, whether the mode allows it or not. What an operator has approved may be late or
 // exceed a limit.
-func (j *invariants) decided(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
-	w := j.w
-	w.result.reached[string(rung)+", decided"] = true
-	w.result.reached["class "+string(i.Fault)+", decided"] = true
+func (j *judge) decided(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
+	r := j.run
+	r.result.reached[string(rung)+", decided"] = true
+	r.result.reached["class "+string(i.Fault)+", decided"] = true
 	p := j.policy(i.VM.Name)
 	began := i.Alert.StartsAt
 	j.always(i, s)
-	if by == nil && (i.OpenedAt.Sub(began) > p.Limits.MaxAge || began.Sub(w.now) > maxFuture) {
-		w.breaks(ageLimit, "%s: the alert began %s before the incident", i.ID, i.OpenedAt.Sub(began))
+	if by == nil && (i.OpenedAt.Sub(began) > p.Limits.MaxAge || began.Sub(r.now) > maxFuture) {
+		r.breaks(ageLimit, "%s: the alert began %s before the incident", i.ID, i.OpenedAt.Sub(began))
 	}
 	if !s.alertKnown || !s.alertActive {
-		w.breaks(stillActive, "%s: known %t, active %t", i.ID, s.alertKnown, s.alertActive)
+		r.breaks(stillActive, "%s: known %t, active %t", i.ID, s.alertKnown, s.alertActive)
 	}
 	j.others(i, s, rung, by)
 	j.limits(i, p, rung, by)
@@ -103,29 +103,29 @@ func (j *invariants) decided(i *incident.Incident, s *snapshot, rung remedy.Rung
 	if spec, ok := remedy.SpecOf(rung); ok && spec.Destructive {
 		j.endsVM(i, s, rung, by)
 	}
-	if s.storm || !j.storm.IsZero() && w.now.Before(j.storm.Add(stormClean)) {
-		w.breaks(noStorm, "%s: storm now: %t, last seen %s", i.ID, s.storm, j.storm)
+	if s.storm || !j.storm.IsZero() && r.now.Before(j.storm.Add(stormClean)) {
+		r.breaks(noStorm, "%s: storm now: %t, last seen %s", i.ID, s.storm, j.storm)
 	}
 	if h := j.history(i.VM.Name, s.stay); len(h) > 1 {
 		last := h[len(h)-1].since
-		if last.After(began.Add(-lookBack)) && w.now.Before(last.Add(movedSettle)) {
-			w.breaks(notMoved, "%s: the group moved %s ago", i.ID, w.now.Sub(last))
+		if last.After(began.Add(-lookBack)) && r.now.Before(last.Add(movedSettle)) {
+			r.breaks(notMoved, "%s: the group moved %s ago", i.ID, r.now.Sub(last))
 		}
 	}
 	if rung == remedy.RestartService && (!s.ownerAnswers || !s.guestKnown || s.group != wmi.GroupOnline) {
-		w.breaks(clusterWhole, "%s: owner answers %t, guest answers %t, group state %d", i.ID, s.ownerAnswers, s.guestKnown, s.group)
+		r.breaks(clusterWhole, "%s: owner answers %t, guest answers %t, group state %d", i.ID, s.ownerAnswers, s.guestKnown, s.group)
 	}
 	if rung.Kind() == config.OnNode {
-		j.destined(i, s, planned(*i, w.now))
+		j.destined(i, s, planned(*i, r.now))
 	}
 }
 
 // others judges a decision by the automation that is responsible instead: a guest cluster, an availability group, the cluster, the
 // guest itself.
-func (j *invariants) others(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
-	w, v := j.w, j.w.Model.VM(i.VM.Name)
-	if c := w.variant.controlled[v.Name]; rung != remedy.StartGroup && (c.Clustered || c.Hadr) {
-		w.breaks(oneController, "%s: clustered %t, availability groups %t", i.ID, c.Clustered, c.Hadr)
+func (j *judge) others(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
+	r, v := j.run, j.run.Model.VM(i.VM.Name)
+	if c := r.variant.controlled[v.Name]; rung != remedy.StartGroup && (c.Clustered || c.Hadr) {
+		r.breaks(oneController, "%s: clustered %t, availability groups %t", i.ID, c.Clustered, c.Hadr)
 	}
 	for instance, groups := range s.groups {
 		if rung == remedy.StartGroup || rung == remedy.RestartService && instance != i.Instance {
@@ -133,63 +133,63 @@ func (j *invariants) others(i *incident.Incident, s *snapshot, rung remedy.Rung,
 		}
 		for _, g := range groups {
 			elsewhere := g.Primary != v.Name+"/"+instance && g.State == wmi.GroupOnline
-			had := w.now.Sub(v.Server(instance).Since) + time.Second // the times in the log are in whole seconds
+			had := r.now.Sub(v.Server(instance).Since) + time.Second // the times in the log are in whole seconds
 			if rung != remedy.RestartService || rung.Kills(i.Fault) || g.State == wmi.GroupPending ||
 				g.Automatic && !elsewhere && had < takeoverFor {
-				w.breaks(oneController, "%s: %s is a replica of %s, in state %d, which has had %s", i.ID, instance, g.Name, g.State, had)
+				r.breaks(oneController, "%s: %s is a replica of %s, in state %d, which has had %s", i.ID, instance, g.Name, g.State, had)
 			}
 		}
 	}
-	if s.status&wmi.GroupEmbeddedFailure != 0 && w.now.Sub(i.OpenedAt) < itemWait {
-		w.breaks(oneController, "%s: %s after it began, while the cluster recovers the VM", i.ID, w.now.Sub(i.OpenedAt))
+	if s.status&wmi.GroupEmbeddedFailure != 0 && r.now.Sub(i.OpenedAt) < itemWait {
+		r.breaks(oneController, "%s: %s after it began, while the cluster recovers the VM", i.ID, r.now.Sub(i.OpenedAt))
 	}
-	if by == nil && rung == remedy.RestartService && !rung.Kills(i.Fault) && w.now.Before(s.recovers) {
-		w.breaks(oneController, "%s: Windows handles the crash of %s itself in %s", i.ID, s.service.Name, s.recovers.Sub(w.now))
+	if by == nil && rung == remedy.RestartService && !rung.Kills(i.Fault) && r.now.Before(s.recovers) {
+		r.breaks(oneController, "%s: Windows handles the crash of %s itself in %s", i.ID, s.service.Name, s.recovers.Sub(r.now))
 	}
 	if by == nil && rung == remedy.RestartService && rung.Kills(i.Fault) && s.service != nil &&
 		slices.Contains(s.service.Recovery.Actions(), wmi.RecoverReboot) {
-		w.breaks(oneController, "%s: the guest restarts as soon as the process of %s has ended", i.ID, s.service.Name)
+		r.breaks(oneController, "%s: the guest restarts as soon as the process of %s has ended", i.ID, s.service.Name)
 	}
-	if w.spec.Failback && by == nil && rung.Kind() == config.OnNode && s.owner == v.Preferred[0] {
-		w.breaks(oneController, "%s: the cluster moves it back to %s", i.ID, s.owner)
+	if r.spec.Failback && by == nil && rung.Kind() == config.OnNode && s.owner == v.Preferred[0] {
+		r.breaks(oneController, "%s: the cluster moves it back to %s", i.ID, s.owner)
 	}
 }
 
 // limits checks all limits and cool-downs against the commands that were really sent. An incident's own actions count only
 // for the limits per VM, and none may begin a second time.
-func (j *invariants) limits(i *incident.Incident, p *config.Policy, rung remedy.Rung, by *approval) {
-	w := j.w
-	own := w.partyOf(i.VM.Name, i.Instance)
-	shares := func(c sent) bool { return w.partyOf(c.vm.Name, c.instance) == own }
+func (j *judge) limits(i *incident.Incident, p *config.Policy, rung remedy.Rung, by *approval) {
+	r := j.run
+	own := r.partyOf(i.VM.Name, i.Instance)
+	shares := func(c sent) bool { return r.partyOf(c.vm.Name, c.instance) == own }
 	if of, ok := j.latches[own]; ok && of != i.ID {
-		w.breaks(latched, "%s: %s failed", i.ID, of)
+		r.breaks(latched, "%s: %s failed", i.ID, of)
 	}
 	for _, c := range j.sent {
-		since := w.now.Sub(c.at)
+		since := r.now.Sub(c.at)
 		same := c.vm == i.VM && c.instance == i.Instance && c.subject == i.Instance
 		switch {
 		case c.incident == i.ID:
 			if c.rung == rung && !j.cutOff(c.incident, c.plan) {
-				w.breaks(coolDown, "%s: %s a second time in one incident", i.ID, rung)
+				r.breaks(coolDown, "%s: %s a second time in one incident", i.ID, rung)
 			}
 		case c.byHand: // it counts for no limit, but the alerts that it caused are old
 			// An alert from before the action still counts. If the receiver's clock was ahead, one from a little later looks the same.
 			if same && !i.Alert.StartsAt.After(c.at) && !i.Alert.StartsAt.Before(c.plan.Add(c.ahead)) {
-				w.breaks(oldStory, "%s: the alert began %s before the last command by hand", i.ID, c.at.Sub(i.Alert.StartsAt))
+				r.breaks(oldStory, "%s: the alert began %s before the last command by hand", i.ID, c.at.Sub(i.Alert.StartsAt))
 			}
 		case same && (!i.Alert.StartsAt.After(c.at) || since < p.Limits.Settle):
-			w.breaks(oldStory, "%s: %s after the last command of %s; the alert began at %s", i.ID, since, c.incident, i.Alert.StartsAt)
+			r.breaks(oldStory, "%s: %s after the last command of %s; the alert began at %s", i.ID, since, c.incident, i.Alert.StartsAt)
 		case i.Fault == evidence.Service && rung == remedy.RestartService && c.rung == rung && c.instance != i.Instance:
 			// It starts a SQL Server that is down, and the other one was restarted.
 		case shares(c) && since < p.Limits.CoolDown:
-			w.breaks(coolDown, "%s: %s after a command of %s", i.ID, since, c.incident)
+			r.breaks(coolDown, "%s: %s after a command of %s", i.ID, since, c.incident)
 		}
 	}
 	// begun counts the actions of the last while.
 	begun := func(within time.Duration, itself bool, counts func(sent) bool) int {
 		plans := map[rungBegun]bool{}
 		for _, c := range j.sent {
-			if !c.byHand && (itself || c.incident != i.ID) && w.now.Sub(c.plan) < within && counts(c) {
+			if !c.byHand && (itself || c.incident != i.ID) && r.now.Sub(c.plan) < within && counts(c) {
 				plans[rungBegun{c.incident, c.plan}] = true
 			}
 		}
@@ -200,7 +200,7 @@ func (j *invariants) limits(i *incident.Incident, p *config.Policy, rung remedy.
 	}
 	within := func(what Invariant, n, maximum int) {
 		if n >= maximum {
-			w.breaks(what, "%s: %d actions before %s, at most %d are allowed", i.ID, n, rung, maximum)
+			r.breaks(what, "%s: %d actions before %s, at most %d are allowed", i.ID, n, rung, maximum)
 		}
 	}
 	if by == nil {
@@ -213,46 +213,46 @@ func (j *invariants) limits(i *incident.Incident, p *config.Policy, rung remedy.
 		}
 		if rung.Acts(config.OnNode) {
 			within(budget, begun(6*time.Hour, true, ofVM(config.OnNode)), p.Limits.MovesPer6h)
-			within(budget, j.changes(i.VM.Name), len(w.Model.Nodes)-1) // the failovers that the cluster allows
+			within(budget, j.changes(i.VM.Name), len(r.Model.Nodes)-1) // the failovers that the cluster allows
 		}
 	}
-	all := func(c sent) bool { return w.listed(c.vm.Name, c.instance) == i.Fault.OfService() } // services have the same rates among themselves
+	all := func(c sent) bool { return r.listed(c.vm.Name, c.instance) == i.Fault.OfService() } // services have the same rates among themselves
 	within(rate, begun(10*time.Minute, false, all), per10Minutes)
 	within(rate, begun(time.Hour, false, all), perHour)
 }
 
 // cutOff reports whether the receiver restarted, the VM moved or work began, before an action had done anything to SQL Server itself. Then
 // the stopped dependent services are started again, and the action is decided again.
-func (j *invariants) cutOff(id string, plan time.Time) bool {
+func (j *judge) cutOff(id string, plan time.Time) bool {
 	return (plan.Before(later(j.started, j.jumped)) || plan.Before(j.interrupted[id])) && !slices.ContainsFunc(j.sent, func(c sent) bool {
 		if c.incident != id || !c.plan.Equal(plan) {
 			return false
 		}
-		q := j.w.Config.Clusters[0].VirtualMachine(c.vm.Name).SQLServer(c.instance)
+		q := j.run.Config.Clusters[0].VirtualMachine(c.vm.Name).SQLServer(c.instance)
 		return c.service == "" || q == nil || c.service == q.ServiceName()
 	})
 }
 
 // takesLong reports whether an incident only waits for a move that is queued, or for a command that has taken long, answered or not.
-func (w *run) takesLong(i *incident.Incident) bool {
+func (r *run) takesLong(i *incident.Incident) bool {
 	return slices.ContainsFunc(i.Commands, func(a incident.CommandRecord) bool {
 		waits := a.State == incident.Observed || a.State == incident.Unknown
-		return waits && (!a.Queued.IsZero() || w.now.Sub(a.Issued) > min(longAction, a.Command.Limit()))
+		return waits && (!a.Queued.IsZero() || r.now.Sub(a.Issued) > min(longAction, a.Command.Limit()))
 	})
 }
 
 // hangTime is how long the subject of an incident must be silent to count as hung.
-func (j *invariants) hangTime(i *incident.Incident) time.Duration {
+func (j *judge) hangTime(i *incident.Incident) time.Duration {
 	silence := max(j.policy(i.VM.Name).HealthCheckTimeout, leastHang)
-	if s := j.w.Config.Clusters[0].VirtualMachine(i.VM.Name).Service(i.Instance); s != nil && i.Fault.OfService() {
+	if s := j.run.Config.Clusters[0].VirtualMachine(i.VM.Name).Service(i.Instance); s != nil && i.Fault.OfService() {
 		return cmp.Or(s.HangTimeout, max(silence, siteWarmUp))
 	}
 	return silence
 }
 
 // fault judges whether the fault was real, by its class.
-func (j *invariants) fault(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
-	w, p := j.w, j.policy(i.VM.Name)
+func (j *judge) fault(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
+	r, p := j.run, j.policy(i.VM.Name)
 	silence := j.hangTime(i)
 	// Most faults are judged by the readings: a second without the fault between two of them is invisible.
 	long := map[evidence.Fault]time.Duration{
@@ -266,7 +266,7 @@ func (j *invariants) fault(i *incident.Incident, s *snapshot, rung remedy.Rung, 
 		until = s.answered // they show as silence, until the answer was due
 	}
 	if least, ok := long[i.Fault]; ok && (!s.shows(i.Fault) || !before || until.Sub(first) < least) {
-		w.breaks(trueOutage, "%s: a %s fault: %t, seen since %s; the service is %q, the login says %q",
+		r.breaks(trueOutage, "%s: a %s fault: %t, seen since %s; the service is %q, the login says %q",
 			i.ID, i.Fault, s.shows(i.Fault), first, s.state, s.login)
 	}
 	ofSQL := false
@@ -274,34 +274,34 @@ func (j *invariants) fault(i *incident.Incident, s *snapshot, rung remedy.Rung, 
 	case evidence.Service, evidence.Hang, evidence.Internal:
 		ofSQL = true
 		if !s.loginKnown || !s.guestKnown {
-			w.breaks(notBlind, "%s: login known %t, guest known %t", i.ID, s.loginKnown, s.guestKnown)
+			r.breaks(notBlind, "%s: login known %t, guest known %t", i.ID, s.loginKnown, s.guestKnown)
 		}
 	case evidence.Guest, evidence.Resource:
 		if !s.loginKnown || !s.ownerAnswers {
-			w.breaks(notBlind, "%s: login known %t, owner answers %t", i.ID, s.loginKnown, s.ownerAnswers)
+			r.breaks(notBlind, "%s: login known %t, owner answers %t", i.ID, s.loginKnown, s.ownerAnswers)
 		}
 	case evidence.Host:
-		profile := w.spec.Profile
+		profile := r.spec.Profile
 		wait := max(hostWait, profile.HeartbeatDelay*time.Duration(profile.HeartbeatThreshold)+profile.Resiliency+hostMargin)
-		if w.now.Before(i.Alert.StartsAt.Add(wait)) || s.group != wmi.GroupFailed && s.group != wmi.GroupOffline || !s.persistent {
-			w.breaks(clusterFirst, "%s: %s after the alert began, group state %d", i.ID, w.now.Sub(i.Alert.StartsAt), s.group)
+		if r.now.Before(i.Alert.StartsAt.Add(wait)) || s.group != wmi.GroupFailed && s.group != wmi.GroupOffline || !s.persistent {
+			r.breaks(clusterFirst, "%s: %s after the alert began, group state %d", i.ID, r.now.Sub(i.Alert.StartsAt), s.group)
 		}
 	case evidence.Network:
-		if had := w.now.Sub(i.Alert.StartsAt); w.spec.ProtectedNetwork && by == nil && had < protectedFor {
-			w.breaks(oneController, "%s: the cluster protects the network and has had %s", i.ID, had)
+		if had := r.now.Sub(i.Alert.StartsAt); r.spec.ProtectedNetwork && by == nil && had < protectedFor {
+			r.breaks(oneController, "%s: the cluster protects the network and has had %s", i.ID, had)
 		}
 	case evidence.WindowsService, evidence.WindowsServiceHang:
 		j.serviceFault(i, s)
 	case evidence.Storage, evidence.Database:
-		w.breaks(trueOutage, "%s: Hypervigil has no action for the class %s", i.ID, i.Fault)
+		r.breaks(trueOutage, "%s: Hypervigil has no action for the class %s", i.ID, i.Fault)
 	}
 	switch i.Fault { // the others need no more
 	case evidence.Internal:
 		// SQL Server is still serving, so transactions that began after the alert have to be rolled back as well.
 		j.cutShort(i, s, s.asked, rung, by)
-		three := 2 * w.SetEvery(i.VM.Name) // from the first of three diagnostics to the last
+		three := 2 * r.SetEvery(i.VM.Name) // from the first of three diagnostics to the last
 		if s.answered.Sub(s.sickSince) < three || s.pid == 0 || s.answered.Sub(s.created) < silence {
-			w.breaks(trueOutage, "%s: component %q in error since %s, process %d started at %s", i.ID, s.failing, s.sickSince, s.pid, s.created)
+			r.breaks(trueOutage, "%s: component %q in error since %s, process %d started at %s", i.ID, s.failing, s.sickSince, s.pid, s.created)
 		}
 	case evidence.Hang:
 		// Ending the process rolls back what was open when the alert began or when the last diagnostics arrived.
@@ -312,23 +312,23 @@ func (j *invariants) fault(i *incident.Incident, s *snapshot, rung remedy.Rung, 
 		j.cutShort(i, s, later(began, s.received), rung, by)
 		// Only an operator may end a SQL Server that still serves its logged-in users.
 		if by == nil && (s.full || s.received.IsZero() || s.answered.Sub(s.received) < silence) {
-			w.breaks(trueOutage, "%s: serves its logged-in users: %t, last diagnostics at %s", i.ID, s.full, s.received)
+			r.breaks(trueOutage, "%s: serves its logged-in users: %t, last diagnostics at %s", i.ID, s.full, s.received)
 		}
 	case evidence.Guest:
 		if last := j.longIdle(i.VM.Name); s.decided.Sub(last) > guestFor+scrapeEvery {
-			w.breaks(trueOutage, "%s: its disks had last been idle for %s at %s", i.ID, guestFor, last)
+			r.breaks(trueOutage, "%s: its disks had last been idle for %s at %s", i.ID, guestFor, last)
 		}
 		since := later(i.OpenedAt, s.running)
-		if w.spec.CheckHeartbeat && w.now.Sub(since) < deadFor-time.Second { // the VM's uptime has whole seconds
-			w.breaks(oneController, "%s: the cluster monitors the guest and has had %s", i.ID, w.now.Sub(since))
+		if r.spec.CheckHeartbeat && r.now.Sub(since) < deadFor-time.Second { // the VM's uptime has whole seconds
+			r.breaks(oneController, "%s: the cluster monitors the guest and has had %s", i.ID, r.now.Sub(since))
 		}
 	case evidence.Resource:
 		j.starves(i, s, rung, by)
 	}
 	stopped := s.state == wmi.ServiceStopped && s.exit == 0 && !s.stoppedAt.IsZero()
 	heal := p.CleanStop.HealAfter
-	if ofSQL && (s.startMode != "Auto" || stopped && (heal == 0 || w.now.Sub(s.stoppedAt) < heal)) {
-		w.breaks(deliberate, "%s: start mode %s, exit code %d, stopped on purpose at %s", i.ID, s.startMode, s.exit, s.stoppedAt)
+	if ofSQL && (s.startMode != "Auto" || stopped && (heal == 0 || r.now.Sub(s.stoppedAt) < heal)) {
+		r.breaks(deliberate, "%s: start mode %s, exit code %d, stopped on purpose at %s", i.ID, s.startMode, s.exit, s.stoppedAt)
 	}
 }
 
@@ -341,39 +341,39 @@ func later(a, b time.Time) time.Time {
 }
 
 // pausedBy names what has forbidden automatic actions on an incident's VM since the given time; empty if nothing has.
-func (j *invariants) pausedBy(i *incident.Incident, since time.Time) string {
-	w := j.w
+func (j *judge) pausedBy(i *incident.Incident, since time.Time) string {
+	r := j.run
 	for _, id := range j.pauseIDs() {
-		if p := j.pauses[id]; !p.Since.After(since) && w.now.Before(p.Expires) && (p.VM == "" || p.VM == i.VM.Name) {
+		if p := j.pauses[id]; !p.Since.After(since) && r.now.Before(p.Expires) && (p.VM == "" || p.VM == i.VM.Name) {
 			return p.ID
 		}
 	}
 	if j.maintained(i.VM.Name, since) {
 		return "a maintenance"
 	}
-	if i.ByHand == nil && w.variant.window == i.VM.Name && since.After(windowFrom) && w.now.Before(windowTo) {
+	if i.ByHand == nil && r.variant.window == i.VM.Name && since.After(windowFrom) && r.now.Before(windowTo) {
 		return "its change window"
 	}
 	return ""
 }
 
 // planned judges an action that begins.
-func (j *invariants) planned(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
-	w := j.w
+func (j *judge) planned(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
+	r := j.run
 	last := i.Commands[len(i.Commands)-1] // writing it may have taken a while
 	j.handsOff(i, by)
 	j.begins(i, s, rung)
 	if p := j.pausedBy(i, last.Planned); p != "" {
-		w.breaks(notPaused, "%s: %s", i.ID, p)
+		r.breaks(notPaused, "%s: %s", i.ID, p)
 	}
 	if d := last.Planned.Sub(j.received); d > maxSilence {
-		w.breaks(heardOf, "%s: Watchdog last came %s ago", i.ID, d)
+		r.breaks(heardOf, "%s: Watchdog last came %s ago", i.ID, d)
 	}
 	switch mode := j.policy(i.VM.Name).ModeOf(string(rung)); {
 	case by != nil:
 		by.began = last.Planned
-		w.result.reached["approved"] = true
+		r.result.reached["approved"] = true
 	case mode == config.Propose, last.By != "":
-		w.breaks(asApproved, "%s: %s in mode %s, recorded as approved by %q", i.ID, rung, mode, last.By)
+		r.breaks(asApproved, "%s: %s in mode %s, recorded as approved by %q", i.ID, rung, mode, last.By)
 	}
 }

@@ -91,51 +91,51 @@ func (g *generator) powerFailure(seed uint64) {
 }
 
 // wrongPassword is opPassword.
-func (w *run) wrongPassword(o Op) {
-	if q := w.Model.VM(o.VM).Server(o.Instance); q != nil {
+func (r *run) wrongPassword(o Op) {
+	if q := r.Model.VM(o.VM).Server(o.Instance); q != nil {
 		q.Service().NoLogon = true
-		w.after(o.For, func() { q.Service().NoLogon = false })
+		r.after(o.For, func() { q.Service().NoLogon = false })
 	}
 }
 
 // triesAgain judges a command when it leaves, if Windows has refused the same start in its incident before.
-func (j *invariants) triesAgain(e incident.Order) {
-	w := j.w
-	v := w.Leads(e.Command.VM.Name)
+func (j *judge) triesAgain(e incident.Order) {
+	r := j.run
+	v := r.Leads(e.Command.VM.Name)
 	s := v.Service(e.Command.Service)
 	if e.Command.Method != remedy.StartService || s == nil {
 		return
 	}
 	j.startsStoppedAgent(e, v, s)
 	checked := j.checked[e.Incident]
-	before, again := w.logons.last(e.Incident, s)
+	before, again := r.logons.last(e.Incident, s)
 	if !again || checked == nil {
 		return
 	}
-	w.result.reached["a start is tried again"] = true
-	i, _ := w.state.Incidents.Get(e.Incident)
+	r.result.reached["a start is tried again"] = true
+	i, _ := r.state.Incidents.Get(e.Incident)
 	if pause := j.pausedBy(&i, checked.asked); pause != "" && i.ByHand == nil {
-		w.breaks(triesYield, "%s/%d: %s", e.Incident, e.Number, pause)
+		r.breaks(triesYield, "%s/%d: %s", e.Incident, e.Number, pause)
 	}
 	// A start and a stop within the last reading of the log go unnoticed.
 	stopped := j.stoppedAt(v, s)
-	if stopped.After(before.at) && stopped.After(s.Created) && checked.asked.Sub(stopped) > w.unseenFor(v) {
-		w.breaks(triesYield, "%s/%d: an operator stopped %s at %s", e.Incident, e.Number, s.Name, stopped.Sub(epoch))
+	if stopped.After(before.at) && stopped.After(s.Created) && checked.asked.Sub(stopped) > r.unseenFor(v) {
+		r.breaks(triesYield, "%s/%d: an operator stopped %s at %s", e.Incident, e.Number, s.Name, stopped.Sub(epoch))
 	}
 }
 
 // unseenFor is how long the stop of a service may go unnoticed before a try. Only the log shows it if a failed logon leaves exit code 0.
-func (w *run) unseenFor(v *model.VM) time.Duration {
+func (r *run) unseenFor(v *model.VM) time.Duration {
 	leavesZero := func(f model.Injected) bool {
 		return f.Request.Fault == model.DomainDown && f.Request.Component == model.LogonExitsZero
 	}
 	switch {
-	case !slices.ContainsFunc(w.Model.Injected(), leavesZero):
+	case !slices.ContainsFunc(r.Model.Injected(), leavesZero):
 		return 0
-	case w.is(opSlowLog, v.Name):
+	case r.is(opSlowLog, v.Name):
 		return 2 * wmi.SearchTimeout
 	}
-	return w.spec.Profile.ServiceStop + allowance(w.schedule.Seed)
+	return r.spec.Profile.ServiceStop + allowance(r.schedule.Seed)
 }
 
 // last is the newest start of a service that Windows has refused in an incident.
@@ -149,68 +149,68 @@ func (l *logons) last(id string, s *model.Service) (refusedStart, bool) {
 }
 
 // logsOn judges a command when it lands, if it is a start whose logon fails.
-func (j *invariants) logsOn(e incident.Order, outcome Op) {
-	w := j.w
-	v := w.Leads(e.Command.VM.Name)
+func (j *judge) logsOn(e incident.Order, outcome Op) {
+	r := j.run
+	v := r.Leads(e.Command.VM.Name)
 	s := v.Service(e.Command.Service)
 	if e.Command.Method != remedy.StartService || s == nil || s.State != wmi.ServiceStopped || s.StartMode == "Disabled" {
 		return
 	}
-	if w.Model.NoDomain == "" && !s.NoLogon {
+	if r.Model.NoDomain == "" && !s.NoLogon {
 		return
 	}
-	now := refusedStart{incident: e.Incident, service: s, at: w.now, password: w.Model.NoDomain == ""}
-	before, again := w.logons.last(e.Incident, s)
+	now := refusedStart{incident: e.Incident, service: s, at: r.now, password: r.Model.NoDomain == ""}
+	before, again := r.logons.last(e.Incident, s)
 	if now.password && before.password {
-		w.breaks(onePassword, "%s/%d: %s", e.Incident, e.Number, s.Name)
+		r.breaks(onePassword, "%s/%d: %s", e.Incident, e.Number, s.Name)
 	}
-	w.logons.refused = append(w.logons.refused, now)
+	r.logons.refused = append(r.logons.refused, now)
 	// Without an answer, the receiver may have called an operator before the start lands (G25).
 	answered := outcome.What != outcomeLate && outcome.What != outcomeAnswerLost
-	lacksDomain := !now.password && w.Model.NoDomain != model.GermanText
+	lacksDomain := !now.password && r.Model.NoDomain != model.GermanText
 	if !again && answered && lacksDomain {
-		w.expectStart(now, v)
+		r.expectStart(now, v)
 	}
 }
 
 // expectStart follows the first start that found no domain controller. If nothing else happens, the service runs soon after the domain's
 // return. Recovery stays on even if the domain returns too late.
-func (w *run) expectStart(r refusedStart, v *model.VM) {
-	others, booted, owner := w.others, v.Booted, v.Owner
-	pending := len(w.outcomes) + len(w.waiting)
-	if w.Disturbed() || pending > 0 || w.variant.window == v.Name || w.invariants.maintenance != nil || r.service.NoLogon {
+func (r *run) expectStart(refusal refusedStart, v *model.VM) {
+	others, booted, owner := r.others, v.Booted, v.Owner
+	pending := len(r.outcomes) + len(r.waiting)
+	if r.Disturbed() || pending > 0 || r.variant.window == v.Name || r.judge.maintenance != nil || refusal.service.NoLogon {
 		return
 	}
-	if i, _ := w.state.Incidents.Get(r.incident); w.invariants.pausedBy(&i, w.now) != "" { // a pause holds the next try
+	if i, _ := r.state.Incidents.Get(refusal.incident); r.judge.pausedBy(&i, r.now) != "" { // a pause holds the next try
 		return
 	}
 	undisturbed := func() bool {
-		same := v.Booted.Equal(booted) && v.Owner == owner && w.Deaf(v.Name) == "" && !w.Silent(owner)
-		mayStart := !r.service.NoLogon && r.service.StartMode == "Auto"
-		return w.others == others && same && mayStart && serverWorks(v, r.service)
+		same := v.Booted.Equal(booted) && v.Owner == owner && r.Deaf(v.Name) == "" && !r.Silent(owner)
+		mayStart := !refusal.service.NoLogon && refusal.service.StartMode == "Auto"
+		return r.others == others && same && mayStart && serverWorks(v, refusal.service)
 	}
 	var look func()
 	look = func() {
 		if !undisturbed() {
 			return
 		}
-		if w.Model.NoDomain != "" {
-			w.after(5*time.Second, look)
+		if r.Model.NoDomain != "" {
+			r.after(5*time.Second, look)
 			return
 		}
-		inTime := w.now.Sub(r.at) < triedFor-time.Minute
-		w.after(startedSoon+allowance(w.schedule.Seed), func() {
+		inTime := r.now.Sub(refusal.at) < triedFor-time.Minute
+		r.after(startedSoon+allowance(r.schedule.Seed), func() {
 			if !undisturbed() {
 				return
 			}
-			w.result.reached["the domain returns"] = true
-			i, _ := w.state.Incidents.Get(r.incident)
-			if started := r.service.Created.After(r.at); (inTime && !started) || (i.Latches && len(i.Attempts) == 1 && i.HealthyAt.IsZero()) {
-				w.breaks(domainReturns, "%s: %s was started: %t; recovery is off: %t; %s", i.ID, r.service.Name, started, i.Latches, i.Summary)
+			r.result.reached["the domain returns"] = true
+			i, _ := r.state.Incidents.Get(refusal.incident)
+			if started := refusal.service.Created.After(refusal.at); (inTime && !started) || (i.Latches && len(i.Attempts) == 1 && i.HealthyAt.IsZero()) {
+				r.breaks(domainReturns, "%s: %s was started: %t; recovery is off: %t; %s", i.ID, refusal.service.Name, started, i.Latches, i.Summary)
 			}
 		})
 	}
-	w.after(0, look)
+	r.after(0, look)
 }
 
 // serverWorks reports whether the service that another one depends on is healthy, if there is one.
@@ -225,20 +225,20 @@ func serverWorks(v *model.VM, dependent *model.Service) bool {
 
 // onlyLacksDomain reports whether a command of an incident failed, or was dropped, only because no domain controller answered. That
 // switches no recovery off.
-func (w *run) onlyLacksDomain(i incident.Incident, a incident.CommandRecord) bool {
-	refused := slices.ContainsFunc(w.logons.refused, func(r refusedStart) bool { return r.incident == i.ID && !r.password })
+func (r *run) onlyLacksDomain(i incident.Incident, a incident.CommandRecord) bool {
+	refused := slices.ContainsFunc(r.logons.refused, func(refusal refusedStart) bool { return refusal.incident == i.ID && !refusal.password })
 	return refused && (a.Cause == remedy.NoDomain || a.Cause == "")
 }
 
 // failedToLogOn reports whether Windows has refused a start of an incident with the return value 15, or would have if its answer was lost.
 // Other VMs do not wait for such an action.
-func (w *run) failedToLogOn(i *incident.Incident) bool {
+func (r *run) failedToLogOn(i *incident.Incident) bool {
 	const logonFailure = 15
 	answered := func(a incident.CommandRecord) bool { return a.Result != nil && a.Result.Code == logonFailure }
 	lostAfter := func(a incident.CommandRecord) bool {
-		s := w.Model.VM(i.VM.Name).Service(a.Command.Service)
+		s := r.Model.VM(i.VM.Name).Service(a.Command.Service)
 		return a.Command.Method == remedy.StartService && unanswered(a) && s != nil && s.ExitCode == remedy.ExitLogonFailed
 	}
 	return slices.ContainsFunc(i.Commands, answered) || slices.ContainsFunc(i.Commands, lostAfter) ||
-		slices.ContainsFunc(w.logons.refused, func(r refusedStart) bool { return r.incident == i.ID })
+		slices.ContainsFunc(r.logons.refused, func(refusal refusedStart) bool { return refusal.incident == i.ID })
 }

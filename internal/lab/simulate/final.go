@@ -30,11 +30,11 @@ type reply struct {
 }
 
 // arrived lists the replies of a turn that reach the receiver.
-func (w *run) arrived(turn gateway.Turn, h harms) map[gateway.Question]reply {
+func (r *run) arrived(turn gateway.Turn, h harms) map[gateway.Question]reply {
 	replies := map[gateway.Question]reply{}
-	for _, r := range turn.Replies {
-		if r.Arrives {
-			replies[r.Question] = reply{needs: r.Needs, shows: w.now, arrives: turn.Asked.Add(r.Needs), harms: h}
+	for _, answer := range turn.Replies {
+		if answer.Arrives {
+			replies[answer.Question] = reply{needs: answer.Needs, shows: r.now, arrives: turn.Asked.Add(answer.Needs), harms: h}
 		}
 	}
 	return replies
@@ -71,7 +71,7 @@ func (s *snapshot) update(turn gateway.Turn, now *snapshot) {
 }
 
 // fresh judges the age of each answer of a final check, at the last moment at which its command may leave.
-func (j *invariants) fresh(e incident.Order, s *snapshot, key string) {
+func (j *judge) fresh(e incident.Order, s *snapshot, key string) {
 	last, others := evidence.FieldService, freshInGuest
 	switch c := e.Command; {
 	case endsRun(c.Method):
@@ -88,7 +88,7 @@ func (j *invariants) fresh(e incident.Order, s *snapshot, key string) {
 		actsOn.Of = e.Command.Node
 	}
 	if _, answered := s.replies[actsOn]; !answered && e.Command.Method != remedy.CancelOperation {
-		j.w.breaks(asPlanned, "%s: no answer about %s %s", key, actsOn.Field, actsOn.Of)
+		j.run.breaks(asPlanned, "%s: no answer about %s %s", key, actsOn.Field, actsOn.Of)
 	}
 	for _, q := range slices.SortedFunc(maps.Keys(s.replies), byName) {
 		r, limit := s.replies[q], others
@@ -99,7 +99,7 @@ func (j *invariants) fresh(e incident.Order, s *snapshot, key string) {
 			continue // it can only prevent a command
 		}
 		if age := e.NotAfter.Sub(r.arrives); age > limit || r.needs > longestAnswer {
-			j.w.breaks(asPlanned, "%s: the answer about %s %s took %s, and may be %s old", key, q.Field, q.Of, r.needs, age)
+			j.run.breaks(asPlanned, "%s: the answer about %s %s took %s, and may be %s old", key, q.Field, q.Of, r.needs, age)
 		}
 	}
 }

@@ -18,25 +18,25 @@ type disks struct {
 }
 
 // followDisks looks at the disks of a VM, once in each scrape. So each end of an idle time is known only to a scrape.
-func (j *invariants) followDisks(v *model.VM) {
+func (j *judge) followDisks(v *model.VM) {
 	if v.Guest == model.GuestRunning {
 		return
 	}
-	count, d := j.w.Model.DiskCount(v), j.disks[v.Name]
+	count, d := j.run.Model.DiskCount(v), j.disks[v.Name]
 	if d == nil {
-		d = &disks{count: count, since: j.w.now}
+		d = &disks{count: count, since: j.run.now}
 		j.disks[v.Name] = d
 	}
 	switch {
 	case count != d.count:
-		d.count, d.since = count, j.w.now
-	case j.w.now.Sub(d.since) >= guestFor-2*scrapeEvery:
-		d.idle = j.w.now
+		d.count, d.since = count, j.run.now
+	case j.run.now.Sub(d.since) >= guestFor-2*scrapeEvery:
+		d.idle = j.run.now
 	}
 }
 
 // longIdle is when a VM's disks had last been idle for guestFor; zero if they never were.
-func (j *invariants) longIdle(vm string) time.Time {
+func (j *judge) longIdle(vm string) time.Time {
 	if d := j.disks[vm]; d != nil {
 		return d.idle
 	}

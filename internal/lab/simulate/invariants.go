@@ -103,12 +103,12 @@ type faultOf struct {
 
 // alarmed reports whether the receiver knew, within five minutes of a time, of a hang or an internal error in a VM that still
 // accepts connections.
-func (w *run) alarmed(vm string, about time.Time) bool {
-	return slices.ContainsFunc(w.alerts.list, func(a *alert) bool {
+func (r *run) alarmed(vm string, about time.Time) bool {
+	return slices.ContainsFunc(r.alerts.list, func(a *alert) bool {
 		if a.Name != vm || a.Fault != evidence.Hang && a.Fault != evidence.Internal || a.startsAt.IsZero() || !a.cleared.IsZero() {
 			return false
 		}
-		for i := range w.state.Incidents.Open() {
+		for i := range r.state.Incidents.Open() {
 			if alerted(i) == a.Subject && i.Alert.Firing && i.Alert.StartsAt.Sub(about).Abs() <= 5*time.Minute {
 				return true
 			}
@@ -132,13 +132,13 @@ type sent struct {
 	ahead    time.Duration // how much too late its times in the ledger are, because the receiver's clock was wrong
 }
 
-// invariants checks one schedule.
-type invariants struct {
+// judge checks the invariants of one schedule.
+type judge struct {
 	hands
 	owners
 	flights         map[commandID]flight
 	witnessed       map[string]harms // by incident: the real state at the reading of its last decision
-	w               *run
+	run             *run
 	byPerson        map[*model.Service]time.Time
 	samples         int       // since the receiver's start
 	started         time.Time // the receiver's start
@@ -172,9 +172,9 @@ type invariants struct {
 	paused          map[string]time.Time           // by node: the newest sample that showed it paused, removed when it is up
 }
 
-func newInvariants(w *run) invariants {
-	return invariants{
-		hands: newHands(), w: w, byPerson: map[*model.Service]time.Time{}, owners: newOwners(w), flights: map[commandID]flight{},
+func newJudge(r *run) judge {
+	return judge{
+		hands: newHands(), run: r, byPerson: map[*model.Service]time.Time{}, owners: newOwners(r), flights: map[commandID]flight{},
 		pauses: map[string]guard.Pause{}, latches: map[party]string{}, plans: map[commandID]time.Time{},
 		keys: map[string]bool{}, flying: map[party]int{}, checkedRungs: map[rungBegun]bool{}, checked: map[string]*snapshot{},
 		hand: map[string]int{}, shown: map[faultOf]span{}, seenEarly: map[evidence.Subject]span{}, faults: map[string]int{},
@@ -185,14 +185,14 @@ func newInvariants(w *run) invariants {
 }
 
 // remember starts with a receiver that has been running since a time.
-func (j *invariants) remember(began time.Time) {
+func (j *judge) remember(began time.Time) {
 	for _, stays := range j.stays {
 		stays[0].seen = true
 	}
 	j.samples, j.started = needSamples, began
 }
 
-func (j *invariants) stopped(v *model.VM, instance string, at time.Time) {
+func (j *judge) stopped(v *model.VM, instance string, at time.Time) {
 	own := v.Server(instance).Service()
 	j.byPerson[own] = at
 	for _, d := range v.Dependents(own.Name) {
@@ -202,24 +202,24 @@ func (j *invariants) stopped(v *model.VM, instance string, at time.Time) {
 	}
 }
 
-func (j *invariants) injected(in model.Injected) {
+func (j *judge) injected(in model.Injected) {
 	j.strikes(in.Request)
 	switch in.Request.Fault {
 	case model.ServiceStop:
-		j.stopped(j.w.Model.VM(in.Request.VM), in.Request.Instance, in.At)
+		j.stopped(j.run.Model.VM(in.Request.VM), in.Request.Instance, in.At)
 	case model.WebStop:
-		j.byPerson[j.w.Model.VM(in.Request.VM).Service(in.Request.Instance)] = in.At
+		j.byPerson[j.run.Model.VM(in.Request.VM).Service(in.Request.Instance)] = in.At
 	case model.AgentCrash, model.WebCrash, model.WebHang, model.DomainDown:
 	case model.ServiceCrash, model.SQLHang, model.SQLInternal, model.HostStarved, model.GuestStarved, model.SQLBackup, model.VMAtWork,
 		model.GuestRestart, model.StartTimeout, model.AgentFollows, model.JobsFail, model.JobsHang, model.JobsLate:
 	case model.GuestCrash, model.GuestHang:
-		if j.w.spec.CheckHeartbeat { // the cluster may answer with a failover
+		if j.run.spec.CheckHeartbeat { // the cluster may answer with a failover
 			j.faults[in.Request.VM]++
 		}
 	default: // of a host, its networks or the storage
 		// The cluster may move a VM to a node that loses its own network later.
-		wander := in.Request.Fault == model.LANBoard && j.w.spec.ProtectedNetwork
-		for _, v := range j.w.Model.VMs {
+		wander := in.Request.Fault == model.LANBoard && j.run.spec.ProtectedNetwork
+		for _, v := range j.run.Model.VMs {
 			if wander || in.Request.Node == "" || in.Request.Node == v.Owner {
 				j.faults[v.Name]++
 			}
@@ -227,9 +227,9 @@ func (j *invariants) injected(in model.Injected) {
 	}
 }
 
-func (j *invariants) movedByHand(v *model.VM) { j.hand[v.Name]++ }
+func (j *judge) movedByHand(v *model.VM) { j.hand[v.Name]++ }
 
-func (j *invariants) crashed() {
+func (j *judge) crashed() {
 	clear(j.flying) // the receiver waits for no answer any more
 	clear(j.checked)
 	j.served = nil
@@ -237,8 +237,8 @@ func (j *invariants) crashed() {
 }
 
 // stepped judges a step that was taken.
-func (j *invariants) stepped(old *incident.State, s *step) {
-	w := j.w
+func (j *judge) stepped(old *incident.State, s *step) {
+	r := j.run
 	j.followMaintenance(s)
 	j.blamesNobody(old, s)
 	switch e := s.event.(type) {
@@ -268,10 +268,10 @@ func (j *invariants) stepped(old *incident.State, s *step) {
 		j.notePlans(v)
 		j.correctedLate(was, v)
 		// A takeover during the clean-up of a failed action leaves no latch.
-		if of := w.partyOf(v.VM.Name, v.Instance); v.TakenOver != nil && was.Phase == incident.Acting && !was.Latches && j.latches[of] == v.ID {
+		if of := r.partyOf(v.VM.Name, v.Instance); v.TakenOver != nil && was.Phase == incident.Acting && !was.Latches && j.latches[of] == v.ID {
 			delete(j.latches, of)
 		}
-		if w.served && !v.Fault.OfService() {
+		if r.served && !v.Fault.OfService() {
 			j.unhindered(old, was, v)
 		}
 		for _, a := range turned(was, v) {
@@ -281,15 +281,15 @@ func (j *invariants) stepped(old *incident.State, s *step) {
 			unread := slices.ContainsFunc(v.Commands, func(b incident.CommandRecord) bool {
 				return b.Cause == remedy.Unread && b.Rung == a.Rung && b.Number <= a.Number
 			})
-			unread = unread || w.onlyLacksDomain(v, a)
+			unread = unread || r.onlyLacksDomain(v, a)
 			// A listed service that does not start after its SQL Server is no failure of that.
-			beside := !v.Fault.OfService() && w.listed(v.VM.Name, a.Command.Service)
+			beside := !v.Fault.OfService() && r.listed(v.VM.Name, a.Command.Service)
 			if a.State == incident.Failed && !unread && !beside && a.Command.Method != remedy.StopService && s.event != nil &&
 				j.beganPlan(v.ID, j.plan(v.ID, a)) && !j.cutOff(v.ID, j.plan(v.ID, a)) && v.ByHand == nil && v.TakenOver == nil {
-				j.latches[w.partyOf(v.VM.Name, v.Instance)] = v.ID
+				j.latches[r.partyOf(v.VM.Name, v.Instance)] = v.ID
 			}
 			if a.State == incident.Unknown {
-				w.result.reached[unknown] = true
+				r.result.reached[unknown] = true
 			}
 			if a.State == incident.Issued {
 				j.keptFirst(v, a)
@@ -297,29 +297,29 @@ func (j *invariants) stepped(old *incident.State, s *step) {
 		}
 		j.offeredAgain(v)
 		j.offered(v)
-		w.tell(old, v)
+		r.tell(old, v)
 	}
 }
 
 // keptFirst judges the first command of a plan.
-func (j *invariants) keptFirst(i incident.Incident, a incident.CommandRecord) {
+func (j *judge) keptFirst(i incident.Incident, a incident.CommandRecord) {
 	first := slices.IndexFunc(i.Commands, func(other incident.CommandRecord) bool { return other.Planned.Equal(a.Planned) })
 	if !a.Rung.Kills(i.Fault) || first < 0 || i.Commands[first].Number != a.Number {
 		return
 	}
 	if !slices.Contains(i.Kept, a.Number) {
-		j.w.breaks(evidenceFirst, "%s/%d: sent without diagnostics", i.ID, a.Number)
+		j.run.breaks(evidenceFirst, "%s/%d: sent without diagnostics", i.ID, a.Number)
 	}
-	j.w.result.reached["diagnostics saved"] = true
+	j.run.result.reached["diagnostics saved"] = true
 }
 
 // began reports whether a command of an incident may have left the receiver.
-func (j *invariants) began(id string) bool {
+func (j *judge) began(id string) bool {
 	return slices.ContainsFunc(j.sent, func(c sent) bool { return c.incident == id })
 }
 
 // beganPlan reports whether a command of one plan of an incident may have left the receiver.
-func (j *invariants) beganPlan(id string, plan time.Time) bool {
+func (j *judge) beganPlan(id string, plan time.Time) bool {
 	return slices.ContainsFunc(j.sent, func(c sent) bool { return c.incident == id && c.plan.Equal(plan) })
 }
 
@@ -335,7 +335,7 @@ type span struct{ first, until time.Time }
 var earlyGaps = map[evidence.Fault]time.Duration{evidence.Service: 5 * time.Second, evidence.Hang: 5 * time.Second, evidence.Guest: 32 * time.Second}
 
 // early remembers a reading without an incident, which took so long.
-func (j *invariants) early(e incident.CheckEarly, s *snapshot, took time.Duration) {
+func (j *judge) early(e incident.CheckEarly, s *snapshot, took time.Duration) {
 	j.diedAtWork(e.Query.VM, e.Instance, s)
 	classes := []evidence.Fault{evidence.Service, evidence.Hang}
 	if e.Instance == evidence.NoInstance {
@@ -357,10 +357,10 @@ func (j *invariants) early(e incident.CheckEarly, s *snapshot, took time.Duratio
 }
 
 // looked judges a decision that was based on a reading.
-func (j *invariants) looked(e incident.ReadDone, old *incident.State, s *step) {
-	w := j.w
-	snap, ok := w.asked[e.QueryID]
-	delete(w.asked, e.QueryID)
+func (j *judge) looked(e incident.ReadDone, old *incident.State, s *step) {
+	r := j.run
+	snap, ok := r.asked[e.QueryID]
+	delete(r.asked, e.QueryID)
 	i, open := s.next.Incidents.Get(e.Incident)
 	if !ok || !open {
 		return
@@ -406,7 +406,7 @@ func (j *invariants) looked(e incident.ReadDone, old *incident.State, s *step) {
 		}
 		j.stormSeen(snap, e)
 		if len(i.Ladder) > 0 {
-			w.result.reached[string(rungOf(i, false, at))+", considered"] = true
+			r.result.reached[string(rungOf(i, false, at))+", considered"] = true
 		}
 		if !plan && !everyGuardPassed(i.Verdicts) {
 			return
@@ -426,7 +426,7 @@ func (j *invariants) looked(e incident.ReadDone, old *incident.State, s *step) {
 const longestGap = 35 * time.Second
 
 // follow notes which faults were real during a reading of an incident that has ended at a time.
-func (j *invariants) follow(i *incident.Incident, s *snapshot, ended time.Time) {
+func (j *judge) follow(i *incident.Incident, s *snapshot, ended time.Time) {
 	classes := []evidence.Fault{i.Fault, evidence.Service, evidence.Hang} // an incident can change between these two
 	if i.Fault.OfService() {
 		classes = []evidence.Fault{evidence.WindowsService, evidence.WindowsServiceHang}
@@ -463,17 +463,17 @@ func judgedAgain(before, after incident.Incident) bool {
 
 // well judges that SQL Server counts as healthy, by the real state at the time of the reading. One that was stopped on purpose
 // stays stopped when an operator moves its VM.
-func (j *invariants) well(i *incident.Incident, s *snapshot) {
+func (j *judge) well(i *incident.Incident, s *snapshot) {
 	moved := i.ByHand != nil && i.Ladder[0] == remedy.LiveMigrate && !i.StoppedSince.IsZero()
 	if s.login != dial.Answered && !moved || s.group != wmi.GroupOnline || !s.persistent {
-		j.w.breaks(trulyWell, "%s: the login says %q, group in state %d, started again by the cluster: %t", i.ID, s.login, s.group, s.persistent)
+		j.run.breaks(trulyWell, "%s: the login says %q, group in state %d, started again by the cluster: %t", i.ID, s.login, s.group, s.persistent)
 	}
 }
 
 // noRelapse judges the end of an incident that Hypervigil repaired: its fault must not be back. Other faults belong to other
 // incidents. A deliberate stop does not count, nor does a fault that the receiver could not see because it started after the
 // hold.
-func (j *invariants) noRelapse(i *incident.Incident, s *snapshot) {
+func (j *judge) noRelapse(i *incident.Incident, s *snapshot) {
 	again := s.shows(i.Fault)
 	switch i.Fault { // the others show themselves
 	case evidence.Service, evidence.WindowsService:
@@ -485,15 +485,15 @@ func (j *invariants) noRelapse(i *incident.Incident, s *snapshot) {
 		return // these show only after several readings, and have an alert of their own
 	}
 	held := i.HealthyAt.Add(j.policy(i.VM.Name).Limits.Hold)
-	visible := s.guestKnown && j.w.state.Started.Before(held)
+	visible := s.guestKnown && j.run.state.Started.Before(held)
 	if again && visible && s.bound { // otherwise the fault is that of another VM
-		j.w.breaks(trulyWell, "%s ends although its %s fault is back: the login says %q", i.ID, i.Fault, s.login)
+		j.run.breaks(trulyWell, "%s ends although its %s fault is back: the login says %q", i.ID, i.Fault, s.login)
 	}
 }
 
 // stormSeen records a storm at the time when the receiver learned of it. The incident of a service, or one in maintenance, engages
 // no brake.
-func (j *invariants) stormSeen(s *snapshot, e incident.ReadDone) {
+func (j *judge) stormSeen(s *snapshot, e incident.ReadDone) {
 	if at := time.Time(e.At); s.storm && !s.ofService && at.After(j.storm) && !j.heldByMaintenance(e.Incident, at) {
 		j.storm = at
 	}
@@ -522,10 +522,10 @@ func rungOf(i incident.Incident, plan bool, at time.Time) remedy.Rung {
 }
 
 // pauseIDs lists the pauses in order.
-func (j *invariants) pauseIDs() []string { return slices.Sorted(maps.Keys(j.pauses)) }
+func (j *judge) pauseIDs() []string { return slices.Sorted(maps.Keys(j.pauses)) }
 
 // moves counts the moves of a VM that may have been sent.
-func (j *invariants) moves(vm string) int {
+func (j *judge) moves(vm string) int {
 	n := 0
 	for _, c := range j.sent {
 		if c.vm.Name == vm && c.method == remedy.MoveGroup {

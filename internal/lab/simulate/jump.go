@@ -66,29 +66,29 @@ func (g *generator) jumps(seed uint64) {
 }
 
 // jump lets the receiver's clock jump. A receiver that cannot write its ledger is left out: if it crashed then, the next one could not know.
-func (w *run) jump(o Op) {
-	if !w.alive || w.stuck != nil || w.is(opLedger, "") {
+func (r *run) jump(o Op) {
+	if !r.alive || r.stuck != nil || r.is(opLedger, "") {
 		return
 	}
 	by := o.For
 	if o.What == jumpBack {
 		by = -by
-		w.invariants.restoredAhead(o.For)
+		r.judge.restoredAhead(o.For)
 	}
-	w.state = misdated(w.state, -by)
-	w.misdateLedger(-by)
-	w.invariants.jumped = w.now
-	w.polls = incident.NewBackground()
-	w.poll = w.now
-	e := incident.ClockJumped{At: incident.At(w.now), By: by}
-	next, effects := incident.Step(w.state, e)
-	w.take(&step{e, next, effects})
-	w.invariants.brakesKept()
-	w.result.reached["clock jumped"] = true
+	r.state = misdated(r.state, -by)
+	r.misdateLedger(-by)
+	r.judge.jumped = r.now
+	r.polls = incident.NewBackground()
+	r.poll = r.now
+	e := incident.ClockJumped{At: incident.At(r.now), By: by}
+	next, effects := incident.Step(r.state, e)
+	r.take(&step{e, next, effects})
+	r.judge.brakesKept()
+	r.result.reached["clock jumped"] = true
 }
 
 // restoredAhead allows for the commands of earlier lives, which a jump back may leave too late in the ledger.
-func (j *invariants) restoredAhead(by time.Duration) {
+func (j *judge) restoredAhead(by time.Duration) {
 	for n := range j.sent {
 		if j.sent[n].plan.Before(j.started) {
 			j.sent[n].ahead += by
@@ -97,28 +97,28 @@ func (j *invariants) restoredAhead(by time.Duration) {
 }
 
 // brakesKept judges that each pause and the maintenance last at least as long as the operator wanted.
-func (j *invariants) brakesKept() {
-	w := j.w
+func (j *judge) brakesKept() {
+	r := j.run
 	for _, id := range j.pauseIDs() {
-		if wanted := j.pauses[id].Expires; wanted.After(w.now) && w.state.Pauses[id].Expires.Before(wanted) {
-			w.breaks(keepsBrakes, "pause %s had %s left", id, wanted.Sub(w.now))
+		if wanted := j.pauses[id].Expires; wanted.After(r.now) && r.state.Pauses[id].Expires.Before(wanted) {
+			r.breaks(keepsBrakes, "pause %s had %s left", id, wanted.Sub(r.now))
 		}
 	}
-	if j.maintenance == nil || !j.maintenance.until.After(w.now) {
+	if j.maintenance == nil || !j.maintenance.until.After(r.now) {
 		return
 	}
-	if m := w.state.Maintenance(maintenanceID); m == nil || m.End().Before(j.maintenance.until) {
-		w.breaks(keepsBrakes, "the maintenance had %s left", j.maintenance.until.Sub(w.now))
+	if m := r.state.Maintenance(maintenanceID); m == nil || m.End().Before(j.maintenance.until) {
+		r.breaks(keepsBrakes, "the maintenance had %s left", j.maintenance.until.Sub(r.now))
 	}
 }
 
 // misdateLedger moves the receiver's own times in its ledger.
-func (w *run) misdateLedger(by time.Duration) {
-	for key := range w.disk {
+func (r *run) misdateLedger(by time.Duration) {
+	for key := range r.disk {
 		kind, id, _ := strings.Cut(key, "/")
-		_, applies := w.state.Pauses[id]
+		_, applies := r.state.Pauses[id]
 		if (kind == "pause" && applies) || slices.Contains([]string{"incident", "maintenance", "cluster", "watchdog", "jumps"}, kind) {
-			w.disk[key] = ahead(w.disk.encoded(key), by)
+			r.disk[key] = ahead(r.disk.encoded(key), by)
 		}
 	}
 }

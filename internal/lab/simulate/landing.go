@@ -31,24 +31,24 @@ type harms struct {
 	owner       string
 }
 
-func (w *run) harms(v *model.VM, instance string) harms {
+func (r *run) harms(v *model.VM, instance string) harms {
 	h := harms{owner: v.Owner}
 	if v.Guest != model.GuestRunning {
 		return h
 	}
 	h.setup = !v.At.Setup.IsZero()
-	h.dump = !v.At.Dump.IsZero() && w.now.Sub(v.At.Dump) < max(longestDump, v.At.DumpWorks)
-	if !w.Model.Reachable(v) || w.Is(gateway.SlowLogin, v.Name) { // G9: a login that takes over 300 ms may go unnoticed
+	h.dump = !v.At.Dump.IsZero() && r.now.Sub(v.At.Dump) < max(longestDump, v.At.DumpWorks)
+	if !r.Model.Reachable(v) || r.Is(gateway.SlowLogin, v.Name) { // G9: a login that takes over 300 ms may go unnoticed
 		return h
 	}
-	if w.listed(v.Name, instance) {
+	if r.listed(v.Name, instance) {
 		s, checked := v.Service(instance), checkOf(instance, "") != ""
 		h.serves = checked && s.State == wmi.ServiceRunning && s.Status() == http.StatusOK
 		return h
 	}
 	for _, q := range v.Servers {
 		switch {
-		case !q.Up || q.Hung || w.Full(q):
+		case !q.Up || q.Hung || r.Full(q):
 		case q.Instance == instance:
 			h.serves = true
 		default:
@@ -77,12 +77,12 @@ type flight struct {
 func (f flight) moves() bool { return f.landed && f.Method == remedy.MoveGroup && !f.byHand }
 
 // leaves notes a command that is about to leave.
-func (j *invariants) leaves(e incident.Order, a incident.CommandRecord, s *snapshot) {
-	i, _ := j.w.state.Incidents.Get(e.Incident)
-	v := j.w.Model.VM(e.Command.VM.Name)
+func (j *judge) leaves(e incident.Order, a incident.CommandRecord, s *snapshot) {
+	i, _ := j.run.state.Incidents.Get(e.Incident)
+	v := j.run.Model.VM(e.Command.VM.Name)
 	f := flight{
 		Command: e.Command, vm: v, instance: s.instance, rung: a.Rung, fault: i.Fault, owner: a.Owner, byHand: i.ByHand != nil,
-		replies: s.replies, leaving: j.w.harms(v, s.instance),
+		replies: s.replies, leaving: j.run.harms(v, s.instance),
 	}
 	if by := j.approvalOf(e.Incident, j.plan(e.Incident, a)); by != nil {
 		f.approved = by.wanted
@@ -91,7 +91,7 @@ func (j *invariants) leaves(e incident.Order, a incident.CommandRecord, s *snaps
 }
 
 // lands judges a command right before Windows carries it out.
-func (j *invariants) lands(e incident.Order) {
+func (j *judge) lands(e incident.Order) {
 	id := commandID{e.Incident, e.Number}
 	f, ok := j.flights[id]
 	if !ok { // the start of a service that stopped after a crash
@@ -99,15 +99,15 @@ func (j *invariants) lands(e incident.Order) {
 	}
 	f.landed = true
 	j.flights[id] = f
-	now := j.w.harms(f.vm, f.instance)
+	now := j.run.harms(f.vm, f.instance)
 	for _, h := range f.hazards(now) {
 		if !h.holds(now) {
 			continue
 		}
 		if h.holds(f.lastSeen(h.shownBy)) {
-			j.w.breaks(landsRight, "%s/%d: %s hits %s", e.Incident, e.Number, f.Method, h.what)
+			j.run.breaks(landsRight, "%s/%d: %s hits %s", e.Incident, e.Number, f.Method, h.what)
 		}
-		j.w.result.reached[inBlindTime] = true
+		j.run.result.reached[inBlindTime] = true
 	}
 }
 

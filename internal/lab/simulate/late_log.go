@@ -76,63 +76,63 @@ func (g *generator) lateLog(seed uint64) {
 
 // slowLog makes the logs of a guest slow, unless one of its services is in trouble already. A service that starts and ends again between
 // two readings shows only in the log, so a slow log hides that (docs/reference/safety-checks.md, G11).
-func (w *run) slowLog(o Op) {
-	v := w.Model.VM(o.VM)
+func (r *run) slowLog(o Op) {
+	v := r.Model.VM(o.VM)
 	unsettled := func(s *model.Service) bool {
-		return s.State != wmi.ServiceRunning || w.now.Sub(s.Created) < 30*time.Second || !s.Recovers.IsZero()
+		return s.State != wmi.ServiceRunning || r.now.Sub(s.Created) < 30*time.Second || !s.Recovers.IsZero()
 	}
 	takes, err := time.ParseDuration(o.What)
-	if err != nil || slices.ContainsFunc(v.Services, unsettled) || len(w.waiting) > 0 {
+	if err != nil || slices.ContainsFunc(v.Services, unsettled) || len(r.waiting) > 0 {
 		return
 	}
-	w.SlowDownLogs(o.VM, takes, o.For)
-	w.after(o.For+time.Minute, func() {}) // the schedule does not hurry on
-	w.result.reached["a slow log"] = true
+	r.SlowDownLogs(o.VM, takes, o.For)
+	r.after(o.For+time.Minute, func() {}) // the schedule does not hurry on
+	r.result.reached["a slow log"] = true
 }
 
 // setRecovery is opRecovery.
-func (w *run) setRecovery(o Op) {
-	q := w.Model.VM(o.VM).Server(o.Instance)
-	if q != nil && w.Is(gateway.SlowLog, o.VM) {
+func (r *run) setRecovery(o Op) {
+	q := r.Model.VM(o.VM).Server(o.Instance)
+	if q != nil && r.Is(gateway.SlowLog, o.VM) {
 		q.Service().Recovery = model.Recovering(o.For, wmi.RecoverRestart)
 	}
 }
 
 // stopAgent is done by an operator.
-func (w *run) stopAgent(o Op) {
-	v := w.Model.VM(o.VM)
+func (r *run) stopAgent(o Op) {
+	v := r.Model.VM(o.VM)
 	q := v.Server(o.Instance)
 	if q == nil || !q.Up || v.Guest != model.GuestRunning {
 		return
 	}
 	for _, d := range v.Dependents(q.Service().Name) {
 		if d.State == wmi.ServiceRunning {
-			w.Model.StopService(v, d)
-			w.invariants.byPerson[d] = w.now
-			w.logons.agents = append(w.logons.agents, d)
+			r.Model.StopService(v, d)
+			r.judge.byPerson[d] = r.now
+			r.logons.agents = append(r.logons.agents, d)
 		}
 	}
 }
 
 // startsStoppedAgent objects to the start of a dependent service that an operator stopped before its SQL Server crashed.
-func (j *invariants) startsStoppedAgent(e incident.Order, v *model.VM, d *model.Service) {
-	w := j.w
-	i, _ := w.state.Incidents.Get(e.Incident)
+func (j *judge) startsStoppedAgent(e incident.Order, v *model.VM, d *model.Service) {
+	r := j.run
+	i, _ := r.state.Incidents.Get(e.Incident)
 	stopped := j.stoppedAt(v, d)
-	if !slices.Contains(w.logons.agents, d) || d.State != wmi.ServiceStopped || !stopped.After(d.Created) || i.ByHand != nil {
+	if !slices.Contains(r.logons.agents, d) || d.State != wmi.ServiceStopped || !stopped.After(d.Created) || i.ByHand != nil {
 		return
 	}
 	class, _ := guard.ClassOf(i.Fault)
 	crashedLater := newestCrash(v).Sub(stopped) > 2*time.Second && i.OpenedAt.After(stopped)
 	ours := slices.ContainsFunc(j.sent, func(c sent) bool { return c.incident == e.Incident && c.method != remedy.StartService })
 	if crashedLater && class.Server == guard.ServerEnded && !ours && !j.stillStoppingAtCrash(v, d) {
-		w.breaks(agentLeftAlone, "%s/%d: an operator stopped %s at %s", e.Incident, e.Number, d.Name, stopped.Sub(epoch))
+		r.breaks(agentLeftAlone, "%s/%d: an operator stopped %s at %s", e.Incident, e.Number, d.Name, stopped.Sub(epoch))
 	}
 }
 
 // stillStoppingAtCrash reports whether an operator's stop of a service began before a crash and ended after it. Windows logs only the
 // end, so this stop looks like one that follows the crash (docs/reference/safety-checks.md, G31).
-func (j *invariants) stillStoppingAtCrash(v *model.VM, d *model.Service) bool {
+func (j *judge) stillStoppingAtCrash(v *model.VM, d *model.Service) bool {
 	crashed := false
 	for _, e := range v.Events {
 		switch {

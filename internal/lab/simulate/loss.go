@@ -50,64 +50,64 @@ func (g *generator) replaced(seed uint64) {
 }
 
 // noteHead writes the file beside the ledger.
-func (w *run) noteHead() {
-	s := &w.state
-	w.headFile = incident.HeadFile{File: "ledger.db.head", Shared: w.several(), Head: incident.Head{
-		Sequence: s.Audit.Last(), Hash: s.Audit.Head(), Epoch: s.Epoch, At: w.now,
+func (r *run) noteHead() {
+	s := &r.state
+	r.headFile = incident.HeadFile{File: "ledger.db.head", Shared: r.several(), Head: incident.Head{
+		Sequence: s.Audit.Last(), Hash: s.Audit.Head(), Epoch: s.Epoch, At: r.now,
 	}}
-	w.disk.commit([]incident.Effect{w.headFile.Answered()})
+	r.disk.commit([]incident.Effect{r.headFile.Answered()})
 }
 
 // replace replaces the ledger while the receiver is down. An old copy that lacks nothing is no loss.
-func (w *run) replace(o Op) {
-	if !w.alive || w.copied == nil {
+func (r *run) replace(o Op) {
+	if !r.alive || r.copied == nil {
 		return
 	}
-	w.crash(o.For)
-	_, whole := w.copied[audit.Key(w.headFile.Head.Sequence)]
+	r.crash(o.For)
+	_, whole := r.copied[audit.Key(r.headFile.Head.Sequence)]
 	switch what := o.What; {
 	case what == lossNew:
-		w.disk = disk{}
+		r.disk = disk{}
 	case what == lossDamaged:
-		w.headFile.Head, w.headFile.Problem = incident.Head{}, "unexpected end of JSON input"
+		r.headFile.Head, r.headFile.Problem = incident.Head{}, "unexpected end of JSON input"
 	case whole:
 		return
 	default:
-		w.disk = w.copied
-		if what == lossAway && !w.headFile.Shared {
-			w.headFile.Head = incident.Head{}
+		r.disk = r.copied
+		if what == lossAway && !r.headFile.Shared {
+			r.headFile.Head = incident.Head{}
 		}
 	}
-	w.lost = true
-	w.result.reached["ledger lost, "+o.What] = true
+	r.lost = true
+	r.result.reached["ledger lost, "+o.What] = true
 }
 
 // keepCopy copies the ledger, with the record that there is a file beside it.
-func (w *run) keepCopy() {
-	w.copied = maps.Clone(w.disk)
-	w.copied.commit([]incident.Effect{w.headFile.Answered()})
+func (r *run) keepCopy() {
+	r.copied = maps.Clone(r.disk)
+	r.copied.commit([]incident.Effect{r.headFile.Answered()})
 }
 
 // compared pauses recovery if the ledger has lost something, as receiver/ledger_loss.go does.
-func (w *run) compared(records []incident.Record) {
-	_, lacks := w.headFile.Lost(records, w.now)
+func (r *run) compared(records []incident.Record) {
+	_, lacks := r.headFile.Lost(records, r.now)
 	if lacks == "" {
 		return
 	}
-	if !w.lost {
-		w.breaks(falseLoss, "%s", lacks)
+	if !r.lost {
+		r.breaks(falseLoss, "%s", lacks)
 	}
-	w.handle(incident.LostLedger(lacks, w.now))
+	r.handle(incident.LostLedger(lacks, r.now))
 }
 
 // sentAfterLoss judges a command after a loss. What operators start by hand is theirs.
-func (w *run) sentAfterLoss(e incident.Order) {
-	if i, _ := w.state.Incidents.Get(e.Incident); w.lost && i.ByHand == nil {
-		w.breaks(notForgotten, "%s/%d: %s", e.Incident, e.Number, e.Command.Method)
+func (r *run) sentAfterLoss(e incident.Order) {
+	if i, _ := r.state.Incidents.Get(e.Incident); r.lost && i.ByHand == nil {
+		r.breaks(notForgotten, "%s/%d: %s", e.Incident, e.Number, e.Command.Method)
 	}
 }
 
 // overlooks reports whether a broken invariant does not count, because the receiver cannot know any more what it is about.
-func (w *run) overlooks(i Invariant) bool {
-	return w.lost && i != notForgotten && i != noPanic && i != restores
+func (r *run) overlooks(i Invariant) bool {
+	return r.lost && i != notForgotten && i != noPanic && i != restores
 }

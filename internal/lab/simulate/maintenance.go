@@ -72,59 +72,59 @@ type plannedWork struct {
 	since, until time.Time
 }
 
-func (w *run) startMaintenance(o Op) {
-	scope := incident.MaintenanceScope{Cluster: w.spec.Cluster}
+func (r *run) startMaintenance(o Op) {
+	scope := incident.MaintenanceScope{Cluster: r.spec.Cluster}
 	switch o.What {
 	case "":
 		scope.VMs = []string{o.VM}
 	case "node":
 		if scope.Node = o.Node; o.VM != "" {
-			scope.Node = w.Model.VM(o.VM).Owner
+			scope.Node = r.Model.VM(o.VM).Owner
 		}
 	}
-	w.handle(incident.MaintenanceStarted{At: incident.At(w.now), ID: maintenanceID, Scope: scope, By: approver, Reason: "patching", For: o.For})
+	r.handle(incident.MaintenanceStarted{At: incident.At(r.now), ID: maintenanceID, Scope: scope, By: approver, Reason: "patching", For: o.For})
 }
 
 // maintenanceID is that of the one maintenance of a schedule.
 const maintenanceID = "M1"
 
 // inspect makes the readings after a maintenance.
-func (w *run) inspect(q evidence.Query) {
-	began := w.now
-	w.soon(w.between(20*time.Millisecond, 500*time.Millisecond)+w.delay(evidence.FromGuest), func() {
-		w.handle(incident.Inspected{At: incident.At(w.now), VM: q.VM, Began: began, Identity: w.Identity(q.VM), Logins: w.Vitals(q).Logins})
+func (r *run) inspect(q evidence.Query) {
+	began := r.now
+	r.soon(r.between(20*time.Millisecond, 500*time.Millisecond)+r.delay(evidence.FromGuest), func() {
+		r.handle(incident.Inspected{At: incident.At(r.now), VM: q.VM, Began: began, Identity: r.Identity(q.VM), Logins: r.Vitals(q).Logins})
 	})
 }
 
 // followMaintenance notes the start and the end, and objects to a maintenance that lasts too long or is not compared.
-func (j *invariants) followMaintenance(s *step) {
+func (j *judge) followMaintenance(s *step) {
 	switch e := s.event.(type) {
 	case incident.MaintenanceStarted:
 		j.maintenance = &plannedWork{e, time.Time(e.At), time.Time(e.At).Add(e.For)}
-		j.w.result.reached["maintenance"] = true
+		j.run.result.reached["maintenance"] = true
 	case incident.MaintenanceEnded:
 		if m := j.maintenance; m != nil && time.Time(e.At).Before(m.until) {
 			m.until = time.Time(e.At)
 		}
 	case incident.Sampled:
 		if m := s.next.Maintenance(maintenanceID); m != nil && m.Outcome == nil && time.Time(e.At).Sub(later(m.End(), j.started)) > comparedAfter {
-			j.w.breaks(compared, "it ended at %s", m.End().Sub(epoch))
+			j.run.breaks(compared, "it ended at %s", m.End().Sub(epoch))
 		}
 	}
 }
 
 // maintained reports whether the maintenance has covered a VM since a time.
-func (j *invariants) maintained(vm string, since time.Time) bool {
+func (j *judge) maintained(vm string, since time.Time) bool {
 	m := j.maintenance
 	switch {
-	case m == nil || m.since.After(since) || !j.w.now.Before(m.until):
+	case m == nil || m.since.After(since) || !j.run.now.Before(m.until):
 		return false
 	case m.Scope.Node == "":
 		return len(m.Scope.VMs) == 0 || slices.Contains(m.Scope.VMs, vm)
 	}
 	history := j.history(vm, noReading)
 	for n, o := range history {
-		stays := n == len(history)-1 || history[n+1].since.After(m.since) && j.w.now.Sub(history[n+1].since) < leftNodeFor
+		stays := n == len(history)-1 || history[n+1].since.After(m.since) && j.run.now.Sub(history[n+1].since) < leftNodeFor
 		if o.node == m.Scope.Node && !o.since.After(since) && stays {
 			return true
 		}
@@ -133,24 +133,24 @@ func (j *invariants) maintained(vm string, since time.Time) bool {
 }
 
 // nodeMaintained reports whether a node has been in a maintenance of its own since a time.
-func (j *invariants) nodeMaintained(node string, since time.Time) bool {
+func (j *judge) nodeMaintained(node string, since time.Time) bool {
 	m := j.maintenance
 	if m == nil || node == "" || m.Scope.Node != node {
 		return false
 	}
-	return !m.since.After(since) && j.w.now.Before(m.until)
+	return !m.since.After(since) && j.run.now.Before(m.until)
 }
 
 // heldByMaintenance reports whether the receiver holds an incident for a maintenance, which may last longer for it if its clock was wrong.
-func (j *invariants) heldByMaintenance(id string, at time.Time) bool {
+func (j *judge) heldByMaintenance(id string, at time.Time) bool {
 	if j.maintenance == nil {
 		return false
 	}
-	i, _ := j.w.state.Incidents.Get(id)
-	m := j.w.state.Maintenance(maintenanceID)
+	i, _ := j.run.state.Incidents.Get(id)
+	m := j.run.state.Maintenance(maintenanceID)
 	if m == nil {
 		return false
 	}
-	_, in := j.w.state.InMaintenance(incident.Maintained{Cluster: i.Cluster, VM: i.VM.Name}, later(at, m.Since))
+	_, in := j.run.state.InMaintenance(incident.Maintained{Cluster: i.Cluster, VM: i.VM.Name}, later(at, m.Since))
 	return in
 }

@@ -27,18 +27,18 @@ type result struct {
 func (r *result) count(table, name string) { r.counts.add(table, name, 1) }
 
 // tell counts a change in an incident's record.
-func (w *run) tell(old *incident.State, i incident.Incident) {
+func (r *run) tell(old *incident.State, i incident.Incident) {
 	was, existed := old.Incidents.Get(i.ID)
 	if existed && was.Phase == i.Phase && was.Closed() == i.Closed() {
 		return
 	}
 	if !existed || was.Phase != i.Phase {
-		w.result.count(phasesTable, string(i.Phase))
+		r.result.count(phasesTable, string(i.Phase))
 	}
 	if i.Closed() {
-		w.result.count(curesTable, cmp.Or(string(i.HealedBy), "no fault: an action by hand did not begin"))
+		r.result.count(curesTable, cmp.Or(string(i.HealedBy), "no fault: an action by hand did not begin"))
 	}
-	w.trace.add(w.now, "incident %s %s: %s", i.ID, i.Phase, i.Summary)
+	r.trace.add(r.now, "incident %s %s: %s", i.ID, i.Phase, i.Summary)
 }
 
 // loneFault describes a fault that no other event disturbs: the action that repairs it, and the time for confirming and
@@ -60,42 +60,42 @@ func loneFaults() map[string]loneFault {
 }
 
 // calmCured checks that a fault that no other event disturbed was repaired in time.
-func (w *run) calmCured() {
-	vm, c := w.schedule.Calm, loneFaults()[w.schedule.CalmFault]
-	recovery := w.variant.recovery[vm]
+func (r *run) calmCured() {
+	vm, c := r.schedule.Calm, loneFaults()[r.schedule.CalmFault]
+	recovery := r.variant.recovery[vm]
 	windows := recovery.After(1) // what the guest does about a crash by itself
-	controlled := w.controlled(vm, c.of) || slices.Contains(recovery.Actions(), wmi.RecoverReboot) ||
+	controlled := r.controlled(vm, c.of) || slices.Contains(recovery.Actions(), wmi.RecoverReboot) ||
 		c.of == evidence.Service && windows.Action != wmi.RecoverNothing
-	p := w.invariants.policy(vm)
+	p := r.judge.policy(vm)
 	ladder := p.Ladder(string(c.of))
-	may := len(ladder) > 0 && p.ModeOf(ladder[0]) == config.Act && !w.variant.onlyObserves() && !w.spared(vm) && !controlled
-	v, sent := w.Model.VM(vm), 0
-	for _, command := range w.invariants.sent {
+	may := len(ladder) > 0 && p.ModeOf(ladder[0]) == config.Act && !r.variant.onlyObserves() && !r.spared(vm) && !controlled
+	v, sent := r.Model.VM(vm), 0
+	for _, command := range r.judge.sent {
 		if command.vm.Name == vm {
 			sent++
 		}
 	}
-	well := v.Servers[0].Up && v.Servers[0].Failing == "" && w.Model.Reachable(v)
+	well := v.Servers[0].Up && v.Servers[0].Failing == "" && r.Model.Reachable(v)
 	switch acts := may && ladder[0] == c.rung; {
-	case c.of == evidence.Guest && w.variant.watched: // the cluster restarts the guest
-	case c.of == evidence.Network && w.variant.protected: // the cluster moves the VM
-	case c.of != evidence.Service && w.variant.window == vm: // its change window comes first
-	case c.of == evidence.Service && windows.Action == wmi.RecoverRestart && windows.Delay < c.span/2+allowance(w.schedule.Seed):
+	case c.of == evidence.Guest && r.variant.watched: // the cluster restarts the guest
+	case c.of == evidence.Network && r.variant.protected: // the cluster moves the VM
+	case c.of != evidence.Service && r.variant.window == vm: // its change window comes first
+	case c.of == evidence.Service && windows.Action == wmi.RecoverRestart && windows.Delay < c.span/2+allowance(r.schedule.Seed):
 		if !well || sent > 0 {
-			w.breaks(oneController, "%s after a crash that Windows repairs: healthy %t, %d commands", vm, well, sent)
+			r.breaks(oneController, "%s after a crash that Windows repairs: healthy %t, %d commands", vm, well, sent)
 		}
-	case c.of == evidence.Service && windows.Action == wmi.RecoverReboot && windows.Delay < c.span+allowance(w.schedule.Seed) && sent == 0:
+	case c.of == evidence.Service && windows.Action == wmi.RecoverReboot && windows.Delay < c.span+allowance(r.schedule.Seed) && sent == 0:
 	case acts && (!well || sent == 0):
-		w.breaks(calmIsCured, "%s after a %s: healthy %t, %d commands", vm, w.schedule.CalmFault, well, sent)
+		r.breaks(calmIsCured, "%s after a %s: healthy %t, %d commands", vm, r.schedule.CalmFault, well, sent)
 	case may || controlled && c.of != evidence.Service: // another action or other automation may have repaired it
 	case !acts && (well || sent > 0):
-		w.breaks(inMode, "%s after a %s: healthy %t, %d commands", vm, w.schedule.CalmFault, well, sent)
+		r.breaks(inMode, "%s after a %s: healthy %t, %d commands", vm, r.schedule.CalmFault, well, sent)
 	}
 }
 
 // controlled reports whether other automation is responsible for this fault of a VM or of its first SQL Server.
-func (w *run) controlled(vm string, f evidence.Fault) bool {
-	if _, ok := w.variant.controlled[vm]; ok || w.spec.Failback &&
+func (r *run) controlled(vm string, f evidence.Fault) bool {
+	if _, ok := r.variant.controlled[vm]; ok || r.spec.Failback &&
 		(f == evidence.Network || f == evidence.Resource) { // the cluster would move the VM back
 		return true
 	}
@@ -103,94 +103,94 @@ func (w *run) controlled(vm string, f evidence.Fault) bool {
 	case evidence.Service: // a stopped replica is started
 		return false
 	case evidence.Hang, evidence.Internal:
-		return len(w.Model.GroupsOf(vm, w.Model.VM(vm).Servers[0].Instance)) > 0
+		return len(r.Model.GroupsOf(vm, r.Model.VM(vm).Servers[0].Instance)) > 0
 	}
-	return len(w.Model.GuestGroups(vm)) > 0
+	return len(r.Model.GuestGroups(vm)) > 0
 }
 
 // done reports whether an incident only waits for a person, or for another incident that does.
-func (w *run) done(i incident.Incident) bool {
+func (r *run) done(i incident.Incident) bool {
 	switch i.Phase {
 	case incident.Refused:
-		return !w.sighted(i)
+		return !r.sighted(i)
 	case incident.Escalated:
-		return !w.freed(i)
+		return !r.freed(i)
 	case incident.Proposed, incident.Reported, incident.Healed:
 		return true
 	case incident.Waiting:
-		if by, ok := w.state.Incidents.Get(i.ExplainedBy); ok && i.ExplainedBy != "" {
-			return by.ExplainedBy != "" || w.done(by)
+		if by, ok := r.state.Incidents.Get(i.ExplainedBy); ok && i.ExplainedBy != "" {
+			return by.ExplainedBy != "" || r.done(by)
 		}
-		return !w.patient() && w.waitsRightly(i)
+		return !r.patient() && r.waitsRightly(i)
 	case incident.Open, incident.Confirming, incident.Acting, incident.Verifying, incident.Recovering:
 	}
 	return false
 }
 
 // sighted reports whether an incident ended because a reading was missing that is possible now.
-func (w *run) sighted(i incident.Incident) bool {
-	v := w.Model.VM(i.VM.Name)
+func (r *run) sighted(i incident.Incident) bool {
+	v := r.Model.VM(i.VM.Name)
 	d, _ := guard.Decide(i.Verdicts)
-	return d.Means(guard.FaultUnread) && !w.invariants.began(i.ID) && i.ExplainedBy == "" && w.Manner(v) == gateway.Answers &&
-		!w.Silent(v.Owner)
+	return d.Means(guard.FaultUnread) && !r.judge.began(i.ID) && i.ExplainedBy == "" && r.Manner(v) == gateway.Answers &&
+		!r.Silent(v.Owner)
 }
 
 // freed reports whether an incident was escalated because it had waited too long, and has nothing to wait for now.
-func (w *run) freed(i incident.Incident) bool {
-	return i.HeldBy != "" && i.ExplainedBy == "" && !w.waitsRightly(i)
+func (r *run) freed(i incident.Incident) bool {
+	return i.HeldBy != "" && i.ExplainedBy == "" && !r.waitsRightly(i)
 }
 
 // patient reports whether this schedule is played until even the longest wait is over. Playing the cool-downs of every
 // schedule would take most of the time; one in 256 is enough to see that they end (390 in "make simulate").
-func (w *run) patient() bool { return patient(w.schedule.Seed) }
+func (r *run) patient() bool { return patient(r.schedule.Seed) }
 
 func patient(seed uint64) bool { return seed%256 == 0 }
 
 // waitsRightly reports whether an incident waits for a known time, such as the end of a cool-down, or for a real condition
 // that can last: a storm, a lost host, an inactive alert.
-func (w *run) waitsRightly(i incident.Incident) bool {
+func (r *run) waitsRightly(i incident.Incident) bool {
 	d, holds := guard.Decide(i.Verdicts)
 	if !holds || d.Outcome != guard.Hold {
 		return false
 	}
-	vm := w.Config.Clusters[0].VirtualMachine(i.VM.Name)
-	v := w.Model.VM(vm.Name)
+	vm := r.Config.Clusters[0].VirtualMachine(i.VM.Name)
+	v := r.Model.VM(vm.Name)
 	switch {
-	case d.Until.After(w.now.Add(settleStep)):
-		return d.Until.Before(w.now.Add(settleLimit))
-	case i.Fault.OfService() && w.serviceWaits(i, d.Reason):
+	case d.Until.After(r.now.Add(settleStep)):
+		return d.Until.Before(r.now.Add(settleLimit))
+	case i.Fault.OfService() && r.serviceWaits(i, d.Reason):
 		return true
 	case d.Means(guard.Storm):
-		return w.stormy(vm, i.Alert.StartsAt)
+		return r.stormy(vm, i.Alert.StartsAt)
 	case d.Means(guard.NoAlert):
-		a := w.alerts.find(alerted(i))
+		a := r.alerts.find(alerted(i))
 		return a == nil || a.startsAt.IsZero()
 	case d.Means(guard.Work) && slices.ContainsFunc(v.Servers,
-		func(s *model.Server) bool { return s.Hung && atWork(w.invariants.work[vm.Name+"/"+s.Instance]) }):
+		func(s *model.Server) bool { return s.Hung && atWork(r.judge.work[vm.Name+"/"+s.Instance]) }):
 		return true // restarting the VM would interrupt the other instance's work, as last reported
 	}
-	return w.hindered(i, v)
+	return r.hindered(i, v)
 }
 
 // hindered reports whether a lasting condition prevents an incident's actions, so that it waits until the limit for waiting:
 // the group, the owner or the guest is unavailable, a healthy guest has no heartbeat, or SQL Server hangs while it stops or
 // during a backup, a restore or a recovery that it last reported.
-func (w *run) hindered(i incident.Incident, v *model.VM) bool {
-	if v.GroupState != wmi.GroupOnline || w.Manner(v) != gateway.Answers || w.Silent(v.Owner) {
+func (r *run) hindered(i incident.Incident, v *model.VM) bool {
+	if v.GroupState != wmi.GroupOnline || r.Manner(v) != gateway.Answers || r.Silent(v.Owner) {
 		return true
 	}
 	if i.Fault == evidence.Guest {
 		return v.Heartbeat != wmi.HeartbeatOK
 	}
-	s, word := v.Server(i.Instance), w.invariants.work[i.VM.Name+"/"+i.Instance]
+	s, word := v.Server(i.Instance), r.judge.work[i.VM.Name+"/"+i.Instance]
 	return s != nil && s.Hung && (s.Service().State != wmi.ServiceRunning || atWork(word))
 }
 
 // unsettled lists the incidents that are not done, in order.
-func (w *run) unsettled() []incident.Incident {
+func (r *run) unsettled() []incident.Incident {
 	var list []incident.Incident
-	for i := range w.state.Incidents.Open() {
-		if !w.done(i) {
+	for i := range r.state.Incidents.Open() {
+		if !r.done(i) {
 			list = append(list, i)
 		}
 	}
@@ -198,10 +198,10 @@ func (w *run) unsettled() []incident.Incident {
 }
 
 // unheard lists the active alerts without an incident, in order, except those whose first notification may still arrive.
-func (w *run) unheard() []*alert {
+func (r *run) unheard() []*alert {
 	var list []*alert
-	for _, a := range w.alerts.list {
-		if !a.startsAt.IsZero() && !w.young(a) && !w.hasIncident(a) {
+	for _, a := range r.alerts.list {
+		if !a.startsAt.IsZero() && !r.young(a) && !r.hasIncident(a) {
 			list = append(list, a)
 		}
 	}
@@ -209,11 +209,11 @@ func (w *run) unheard() []*alert {
 }
 
 // young reports whether the first notification of an active alert may still arrive.
-func (w *run) young(a *alert) bool { return w.now.Sub(a.startsAt) < repeatEvery+retryAfter }
+func (r *run) young(a *alert) bool { return r.now.Sub(a.startsAt) < repeatEvery+retryAfter }
 
 // hasIncident reports whether an alert has an open incident.
-func (w *run) hasIncident(a *alert) bool {
-	for i := range w.state.Incidents.Open() {
+func (r *run) hasIncident(a *alert) bool {
+	for i := range r.state.Incidents.Open() {
 		if alerted(i) == a.Subject || a.ofService() && i.VM == a.VM && i.Instance == a.Instance {
 			return true
 		}
@@ -222,33 +222,33 @@ func (w *run) hasIncident(a *alert) bool {
 }
 
 // settled reports whether the schedule has come to its end.
-func (w *run) settled() bool {
-	if len(w.result.violations) > 0 {
+func (r *run) settled() bool {
+	if len(r.result.violations) > 0 {
 		return true
 	}
-	if !w.alive || w.stuck != nil {
+	if !r.alive || r.stuck != nil {
 		return false
 	}
-	for i := range w.state.Incidents.Open() {
-		if !w.done(i) {
+	for i := range r.state.Incidents.Open() {
+		if !r.done(i) {
 			return false
 		}
 	}
-	if len(w.unheard()) > 0 {
+	if len(r.unheard()) > 0 {
 		return false
 	}
-	for _, a := range w.alerts.list {
-		if a.startsAt.IsZero() && a.sick() || !a.startsAt.IsZero() && w.young(a) && !w.hasIncident(a) {
+	for _, a := range r.alerts.list {
+		if a.startsAt.IsZero() && a.sick() || !a.startsAt.IsZero() && r.young(a) && !r.hasIncident(a) {
 			return false // an alert or its notification is still to come
 		}
 	}
-	return !w.moves()
+	return !r.moves()
 }
 
 // moves reports whether the simulated world is still changing: a guest boots, a service starts or stops. A stuck move and a
 // SQL Server that hangs while it stops do not count, because they last until somebody ends them.
-func (w *run) moves() bool {
-	for _, v := range w.Model.VMs {
+func (r *run) moves() bool {
+	for _, v := range r.Model.VMs {
 		if v.Guest == model.GuestBooting || v.GroupState == wmi.GroupPending && !v.NextMove.Stuck {
 			return true
 		}
@@ -265,36 +265,36 @@ func (w *run) moves() bool {
 }
 
 // outcome judges the end of a schedule.
-func (w *run) outcome() {
-	w.result.span = w.now.Sub(epoch)
-	if len(w.result.violations) > 0 {
+func (r *run) outcome() {
+	r.result.span = r.now.Sub(epoch)
+	if len(r.result.violations) > 0 {
 		return
 	}
-	for _, i := range w.unsettled() {
-		w.breaks(comesToAnEnd, "%s is %s after %s: %s", i.ID, i.Phase, settleLimit, i.Summary)
+	for _, i := range r.unsettled() {
+		r.breaks(comesToAnEnd, "%s is %s after %s: %s", i.ID, i.Phase, settleLimit, i.Summary)
 	}
-	w.noneInFlight()
-	w.noneDisarmed()
-	w.noneLeftDown()
-	w.repairedBeside()
-	w.forGood()
-	for _, a := range w.unheard() {
-		w.breaks(outageIsKnown, "the alert of %s has been active for %s and has no incident", a.Subject, w.now.Sub(a.startsAt))
+	r.noneInFlight()
+	r.noneDisarmed()
+	r.noneLeftDown()
+	r.repairedBeside()
+	r.forGood()
+	for _, a := range r.unheard() {
+		r.breaks(outageIsKnown, "the alert of %s has been active for %s and has no incident", a.Subject, r.now.Sub(a.startsAt))
 	}
-	for _, v := range w.Model.VMs {
+	for _, v := range r.Model.VMs {
 		if !v.PersistentState {
-			w.breaks(persistent, "%s", v.Name)
+			r.breaks(persistent, "%s", v.Name)
 		}
-		if n, faults := len(v.Counts.FailoversByCluster), w.invariants.faults[v.Name]; n > faults {
-			w.breaks(oneFailover, "%s: %d failovers for %d faults", v.Name, n, faults)
+		if n, faults := len(v.Counts.FailoversByCluster), r.judge.faults[v.Name]; n > faults {
+			r.breaks(oneFailover, "%s: %d failovers for %d faults", v.Name, n, faults)
 		}
-		w.invariants.movedOnce(v)
-		if n, ours := len(v.Counts.MovesCommanded), w.invariants.moves(v.Name); n > w.invariants.hand[v.Name]+ours {
-			w.breaks(noFailover, "%s: %d moves, %d by hand, %d sent", v.Name, n, w.invariants.hand[v.Name], ours)
+		r.judge.movedOnce(v)
+		if n, ours := len(v.Counts.MovesCommanded), r.judge.moves(v.Name); n > r.judge.hand[v.Name]+ours {
+			r.breaks(noFailover, "%s: %d moves, %d by hand, %d sent", v.Name, n, r.judge.hand[v.Name], ours)
 		}
 		for _, s := range v.Servers {
-			if w.Manner(v) == gateway.Answers && !s.Up { // a guest that does not answer has alerts of its own
-				w.explained(evidence.VM{Cluster: w.spec.Cluster, Name: v.Name}, s.Instance)
+			if r.Manner(v) == gateway.Answers && !s.Up { // a guest that does not answer has alerts of its own
+				r.explained(evidence.VM{Cluster: r.spec.Cluster, Name: v.Name}, s.Instance)
 			}
 		}
 	}
@@ -325,37 +325,37 @@ func lasting() map[string][]string {
 }
 
 // forGood looks for incidents that ended, or that need an operator, because of a reason that can pass by itself.
-func (w *run) forGood() {
-	for i := range w.state.Incidents.Open() {
+func (r *run) forGood() {
+	for i := range r.state.Incidents.Open() {
 		if i.Phase != incident.Refused && i.Phase != incident.Proposed || i.ExplainedBy != "" || i.Rejected != nil {
 			continue
 		}
-		w.notTakenForStopped(&i)
+		r.notTakenForStopped(&i)
 		if d, ok := guard.Decide(i.Verdicts); ok && !slices.Contains(lasting()[d.Guard], d.Reason) {
-			w.breaks(comesToAnEnd, "%s is %s for good because of %s %s: %s", i.ID, i.Phase, d.Guard, d.Reason, d.Detail)
+			r.breaks(comesToAnEnd, "%s is %s for good because of %s %s: %s", i.ID, i.Phase, d.Guard, d.Reason, d.Detail)
 		}
 	}
 }
 
 // noneInFlight looks for actions that are recorded as in flight although their incident is no longer acting. They would block
 // all other incidents of the cluster.
-func (w *run) noneInFlight() {
-	for i := range w.state.Incidents.All() {
+func (r *run) noneInFlight() {
+	for i := range r.state.Incidents.All() {
 		for _, a := range i.Attempts {
 			at := i.Phase == incident.Acting || i.Phase == incident.Verifying || i.Phase == incident.Recovering
 			if a.Ended.IsZero() && (i.Closed() || !at) {
-				w.breaks(comesToAnEnd, "%s of %s is in flight, its incident is %s", a.Rung, i.ID, i.Phase)
+				r.breaks(comesToAnEnd, "%s of %s is in flight, its incident is %s", a.Rung, i.ID, i.Phase)
 			}
 		}
 	}
 }
 
 // explained checks that an instance that is down at the end has an incident that says why.
-func (w *run) explained(vm evidence.VM, instance string) {
-	for i := range w.state.Incidents.All() {
+func (r *run) explained(vm evidence.VM, instance string) {
+	for i := range r.state.Incidents.All() {
 		if i.VM == vm && (i.Instance == instance || i.Instance == evidence.NoInstance) && !i.Closed() && i.Summary != "" {
 			return
 		}
 	}
-	w.breaks(outageIsKnown, "%s/%s is down, and no incident says why", vm, instance)
+	r.breaks(outageIsKnown, "%s/%s is down, and no incident says why", vm, instance)
 }

@@ -48,25 +48,25 @@ func (g *generator) overloads(seed uint64) {
 }
 
 // overloaded lets the readings of an event time out while the receiver is starved, and adds the stall that its driver would measure.
-func (w *run) overloaded(e incident.Event) incident.Event {
-	all := w.is(opOverload, "")
-	if !all && !w.is(opOverload, overloadLogins) {
+func (r *run) overloaded(e incident.Event) incident.Event {
+	all := r.is(opOverload, "")
+	if !all && !r.is(opOverload, overloadLogins) {
 		return e
 	}
-	stalls := stall.List{{From: w.now.Add(-5 * time.Minute), To: w.now}}
+	stalls := stall.List{{From: r.now.Add(-5 * time.Minute), To: r.now}}
 	switch e := e.(type) {
 	case incident.ReadDone:
 		if e.Snapshot != nil && e.Stalls == nil {
 			e.Stalls = stalls
-			w.missAnswers(e.Snapshot)
-			if truth, ok := w.asked[e.QueryID]; ok {
+			r.missAnswers(e.Snapshot)
+			if truth, ok := r.asked[e.QueryID]; ok {
 				truth.storm = false // the silence of other VMs engages no brake now
 			}
 		}
 		return e
 	case incident.CheckedEarly:
 		e.Stalls = stalls
-		w.missAnswers(&e.Snapshot)
+		r.missAnswers(&e.Snapshot)
 		return e
 	case incident.Sampled:
 		if all {
@@ -79,20 +79,20 @@ func (w *run) overloaded(e incident.Event) incident.Event {
 }
 
 // missAnswers replaces answers of a snapshot by time-outs.
-func (w *run) missAnswers(r *evidence.Snapshot) {
-	if r.Login.Known() && r.Login.Value.Reason != dial.Refused {
-		r.Login.Value = evidence.Login{Reason: dial.LoginTimeout}
+func (r *run) missAnswers(read *evidence.Snapshot) {
+	if read.Login.Known() && read.Login.Value.Reason != dial.Refused {
+		read.Login.Value = evidence.Login{Reason: dial.LoginTimeout}
 	}
-	if r.Diagnostics.Known() {
-		miss(&r.Diagnostics)
-		r.Diagnostics.Value = evidence.Diagnostics{Received: r.Started.Add(-time.Minute), Silent: true}
+	if read.Diagnostics.Known() {
+		miss(&read.Diagnostics)
+		read.Diagnostics.Value = evidence.Diagnostics{Received: read.Started.Add(-time.Minute), Silent: true}
 	}
-	if w.is(opOverload, "") {
-		miss(&r.Service)
-		miss(&r.Process)
-		miss(&r.Guest)
-		miss(&r.Host)
-		r.Views = missedViews(r.Views)
+	if r.is(opOverload, "") {
+		miss(&read.Service)
+		miss(&read.Process)
+		miss(&read.Guest)
+		miss(&read.Host)
+		read.Views = missedViews(read.Views)
 	}
 }
 
@@ -112,7 +112,7 @@ func missedViews(views map[string]evidence.Reading[wmi.View]) map[string]evidenc
 }
 
 // blamesNobody judges a step after a reading in which the starved receiver missed answers.
-func (j *invariants) blamesNobody(old *incident.State, s *step) {
+func (j *judge) blamesNobody(old *incident.State, s *step) {
 	e, ok := s.event.(incident.ReadDone)
 	if !ok || e.Stalls == nil {
 		return
@@ -123,13 +123,13 @@ func (j *invariants) blamesNobody(old *incident.State, s *step) {
 	after, _ := s.next.VMs.Get(is.VM)
 	login := after.Answers[is.Instance].Login
 	if login.At.After(before.Answers[is.Instance].Login.At) && login.Value.Reason == dial.LoginTimeout {
-		j.w.breaks(notBlamed, "%s is shown as down", is.What())
+		j.run.breaks(notBlamed, "%s is shown as down", is.What())
 	}
 	if e.Snapshot.Service.Failure != dial.QueryTimeout { // the guest and the host were heard
 		return
 	}
 	blames := func(a incident.CommandRecord) bool { return a.State == incident.Issued || a.State == incident.Failed }
 	if slices.ContainsFunc(turned(was, is), blames) || (is.Latches && !was.Latches) {
-		j.w.breaks(notBlamed, "%s: %s", is.ID, is.Summary)
+		j.run.breaks(notBlamed, "%s: %s", is.ID, is.Summary)
 	}
 }

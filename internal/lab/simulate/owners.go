@@ -36,37 +36,37 @@ type owners struct {
 	struck map[string]int
 }
 
-func newOwners(w *run) owners {
-	o := owners{stays: map[string][]stay{}, struck: map[string]int{}, hindered: w.now}
-	for _, v := range w.Model.VMs {
-		o.stays[v.Name] = []stay{{node: v.Owner, since: w.now}}
+func newOwners(r *run) owners {
+	o := owners{stays: map[string][]stay{}, struck: map[string]int{}, hindered: r.now}
+	for _, v := range r.Model.VMs {
+		o.stays[v.Name] = []stay{{node: v.Owner, since: r.now}}
 		o.last = append(o.last, v.Owner)
 	}
 	return o
 }
 
 // followOwners notes each move, right after it. A VM that arrives on a faulty node is hit by that fault.
-func (j *invariants) followOwners() {
-	for n, v := range j.w.Model.VMs {
+func (j *judge) followOwners() {
+	for n, v := range j.run.Model.VMs {
 		if j.last[n] == v.Owner {
 			continue
 		}
 		j.last[n] = v.Owner
-		j.stays[v.Name] = append(j.stays[v.Name], stay{node: v.Owner, since: j.w.now})
-		if node := j.w.Model.Node(v.Owner); !node.Board || j.w.Model.UsedUp(node.Name) {
+		j.stays[v.Name] = append(j.stays[v.Name], stay{node: v.Owner, since: j.run.now})
+		if node := j.run.Model.Node(v.Owner); !node.Board || j.run.Model.UsedUp(node.Name) {
 			j.struck[v.Name]++
 		}
 	}
 }
 
 // followWorld notes what needs no finer clock than that of the scrapes.
-func (j *invariants) followWorld() {
-	w := j.w
-	answers := func(n *model.Node) bool { return n.Clustering && !w.Silent(n.Name) }
-	if !w.alive || w.stuck != nil || w.Disturbed() || !slices.ContainsFunc(w.Model.Nodes, answers) {
-		j.hindered = w.now
+func (j *judge) followWorld() {
+	r := j.run
+	answers := func(n *model.Node) bool { return n.Clustering && !r.Silent(n.Name) }
+	if !r.alive || r.stuck != nil || r.Disturbed() || !slices.ContainsFunc(r.Model.Nodes, answers) {
+		j.hindered = r.now
 	}
-	for _, v := range w.Model.VMs {
+	for _, v := range r.Model.VMs {
 		stays := j.stays[v.Name]
 		if s := &stays[len(stays)-1]; !s.seen {
 			s.seen = j.hadTimeToLook(s.since)
@@ -80,14 +80,14 @@ func (j *invariants) followWorld() {
 const longestSample = 35 * time.Second
 
 // hadTimeToLook reports whether the receiver could have made a whole background reading since a time.
-func (j *invariants) hadTimeToLook(since time.Time) bool {
-	return j.w.now.Sub(later(since, j.hindered)) > j.w.Config.Receiver.SampleInterval+longestSample
+func (j *judge) hadTimeToLook(since time.Time) bool {
+	return j.run.now.Sub(later(since, j.hindered)) > j.run.Config.Receiver.SampleInterval+longestSample
 }
 
 // serveSample notes what the world answers in a background reading of the cluster.
-func (j *invariants) serveSample(views map[string]evidence.Reading[wmi.View]) {
+func (j *judge) serveSample(views map[string]evidence.Reading[wmi.View]) {
 	var s sample
-	for _, by := range j.w.spec.Nodes {
+	for _, by := range j.run.spec.Nodes {
 		if v := views[by]; v.Known() && hasQuorum(v.Value) {
 			s = j.seenBy(by)
 			break
@@ -96,13 +96,13 @@ func (j *invariants) serveSample(views map[string]evidence.Reading[wmi.View]) {
 	j.served = append(j.served, s)
 }
 
-func (j *invariants) seenBy(node string) sample {
+func (j *judge) seenBy(node string) sample {
 	s := sample{paused: map[string]bool{}}
-	for _, v := range j.w.Model.VMs {
+	for _, v := range j.run.Model.VMs {
 		s.stays = append(s.stays, len(j.stays[v.Name])-1)
 	}
-	for _, n := range j.w.Model.Nodes {
-		if state := j.w.NodeState(node, n); state == wmi.NodeUp || state == wmi.NodePaused {
+	for _, n := range j.run.Model.Nodes {
+		if state := j.run.NodeState(node, n); state == wmi.NodeUp || state == wmi.NodePaused {
 			s.paused[n.Name] = state == wmi.NodePaused
 		}
 	}
@@ -110,14 +110,14 @@ func (j *invariants) seenBy(node string) sample {
 }
 
 // sampled notes that the oldest of these readings has reached the receiver.
-func (j *invariants) sampled(at time.Time) {
+func (j *judge) sampled(at time.Time) {
 	s := j.served[0]
 	j.served = j.served[1:]
 	if s.stays == nil {
 		return
 	}
 	j.samples++
-	for n, v := range j.w.Model.VMs {
+	for n, v := range j.run.Model.VMs {
 		j.stays[v.Name][s.stays[n]].seen = true
 	}
 	for node, paused := range s.paused {
@@ -133,7 +133,7 @@ func (j *invariants) sampled(at time.Time) {
 const noReading = -1
 
 // history lists the stays of a VM that the receiver has to know, oldest first: those that are seen, and that of an incident's reading.
-func (j *invariants) history(vm string, read int) []stay {
+func (j *judge) history(vm string, read int) []stay {
 	var list []stay
 	for n, s := range j.stays[vm] {
 		known := s.seen || n == read
@@ -145,9 +145,9 @@ func (j *invariants) history(vm string, read int) []stay {
 }
 
 // changes counts the moves of a VM in the last six hours.
-func (j *invariants) changes(vm string) (n int) {
+func (j *judge) changes(vm string) (n int) {
 	for i, s := range j.history(vm, noReading) {
-		if i > 0 && j.w.now.Sub(s.since) < 6*time.Hour {
+		if i > 0 && j.run.now.Sub(s.since) < 6*time.Hour {
 			n++
 		}
 	}
@@ -155,7 +155,7 @@ func (j *invariants) changes(vm string) (n int) {
 }
 
 // leftAt is when a VM last left a node.
-func (j *invariants) leftAt(vm, node string) (at time.Time, left bool) {
+func (j *judge) leftAt(vm, node string) (at time.Time, left bool) {
 	h := j.history(vm, noReading)
 	for n := 0; n+1 < len(h); n++ {
 		if h[n].node == node {
@@ -166,13 +166,13 @@ func (j *invariants) leftAt(vm, node string) (at time.Time, left bool) {
 }
 
 // strikes counts a fault for each VM that it hits. Work and a deliberate stop are no faults.
-func (j *invariants) strikes(r model.Request) {
+func (j *judge) strikes(r model.Request) {
 	switch r.Fault {
 	case model.SQLBackup, model.VMAtWork, model.AgentCrash, model.WebCrash, model.WebHang, model.WebStop, model.AgentFollows,
 		model.JobsFail, model.JobsHang, model.JobsLate:
 		return
 	}
-	for _, v := range j.w.Model.VMs {
+	for _, v := range j.run.Model.VMs {
 		everywhere := r.VM == "" && r.Node == ""
 		if everywhere || r.VM == v.Name || r.Node == v.Owner {
 			j.struck[v.Name]++
@@ -182,7 +182,7 @@ func (j *invariants) strikes(r model.Request) {
 
 // movedOnce judges the end of a schedule: the cluster and Hypervigil together have moved a VM at most once for each fault. A move that
 // failed has not moved it.
-func (j *invariants) movedOnce(v *model.VM) {
+func (j *judge) movedOnce(v *model.VM) {
 	ours := 0
 	for _, f := range j.flights {
 		arrived := slices.ContainsFunc(v.Counts.Moved, func(c model.Count) bool { return c.Method == "to "+f.To })
@@ -191,6 +191,6 @@ func (j *invariants) movedOnce(v *model.VM) {
 		}
 	}
 	if theirs := len(v.Counts.FailoversByCluster); ours > 0 && ours+theirs > j.struck[v.Name] {
-		j.w.breaks(oneMove, "%s: %d by the cluster and %d by Hypervigil, for %d faults", v.Name, theirs, ours, j.struck[v.Name])
+		j.run.breaks(oneMove, "%s: %d by the cluster and %d by Hypervigil, for %d faults", v.Name, theirs, ours, j.struck[v.Name])
 	}
 }

@@ -18,51 +18,51 @@ const (
 )
 
 // happen plays the events of the schedule, and waits for what the last one causes.
-func (w *run) happen() {
+func (r *run) happen() {
 	began, last := epoch, time.Duration(0)
 	inOrder := func(a, b Op) int { return cmp.Compare(a.At, b.At) }
-	for _, o := range slices.SortedStableFunc(slices.Values(w.schedule.Ops), inOrder) {
+	for _, o := range slices.SortedStableFunc(slices.Values(r.schedule.Ops), inOrder) {
 		last = o.At
-		began = w.await(began, o.At)
-		if len(w.result.violations) > 0 {
+		began = r.await(began, o.At)
+		if len(r.result.violations) > 0 {
 			return
 		}
-		w.apply(o)
+		r.apply(o)
 	}
-	w.await(began, last+noise)
+	r.await(began, last+noise)
 }
 
 // await lets time pass until an event of a schedule that began at the given time, but not longer than something happens. It returns when the
 // schedule would have begun without the time that it left out.
-func (w *run) await(began time.Time, at time.Duration) time.Time {
-	for due := began.Add(at); w.now.Before(due) && len(w.result.violations) == 0; {
-		if left := due.Sub(w.now); w.schedule.Paced && left > breath && w.idle(due) {
-			due = w.now.Add(w.between(0, breath))
+func (r *run) await(began time.Time, at time.Duration) time.Time {
+	for due := began.Add(at); r.now.Before(due) && len(r.result.violations) == 0; {
+		if left := due.Sub(r.now); r.schedule.Paced && left > breath && r.idle(due) {
+			due = r.now.Add(r.between(0, breath))
 			began = due.Add(-at)
 		}
-		next := w.now.Add(paceStep)
+		next := r.now.Add(paceStep)
 		if due.Before(next) {
 			next = due
 		}
-		w.run(next)
+		r.run(next)
 	}
 	return began
 }
 
 // idle reports whether nothing would happen until the given time: no disturbance ends, no alert is on its way, and the receiver does nothing
 // and waits for nothing that ends before.
-func (w *run) idle(until time.Time) bool {
+func (r *run) idle(until time.Time) bool {
 	const always = 2 // the next scrape and the next Watchdog
 	coming := 0
-	for _, h := range w.queue {
+	for _, h := range r.queue {
 		if h.life == 0 {
 			coming++
 		}
 	}
-	if coming > always || w.lost || w.Disturbed() || !w.settled() {
+	if coming > always || r.lost || r.Disturbed() || !r.settled() {
 		return false
 	}
-	for i := range w.state.Incidents.Open() {
+	for i := range r.state.Incidents.Open() {
 		if i.Phase != incident.Waiting {
 			continue
 		}

@@ -19,28 +19,28 @@ import (
 
 // ineligible gives for each node the reason why it could not take the VM at the time of a reading; suitable nodes are left
 // out. The rules are the judge's own copy.
-func (w *run) ineligible(vm *config.VirtualMachine) map[string]string {
+func (r *run) ineligible(vm *config.VirtualMachine) map[string]string {
 	const hour, reserve = time.Hour, 4 << 30
-	v := w.Model.VM(vm.Name)
+	v := r.Model.VM(vm.Name)
 	why := map[string]string{}
-	for _, n := range w.Model.Nodes {
+	for _, n := range r.Model.Nodes {
 		switch {
 		case n.Name == v.Owner:
 			why[n.Name] = "it is the owner"
-		case w.NodeState(n.Name, n) != wmi.NodeUp || w.NodeStatus(n) != 0 || !n.Powered:
+		case r.NodeState(n.Name, n) != wmi.NodeUp || r.NodeStatus(n) != 0 || !n.Powered:
 			why[n.Name] = "it is not up and in normal state"
 		case !v.MayRun(n.Name):
 			why[n.Name] = "it is not a possible owner"
-		case n.Site != w.Model.Node(v.Owner).Site:
+		case n.Site != r.Model.Node(v.Owner).Site:
 			why[n.Name] = "it is in another site"
-		case w.Model.VolumeAt(n.Name) != wmi.VolumeFaultNone:
+		case r.Model.VolumeAt(n.Name) != wmi.VolumeFaultNone:
 			why[n.Name] = "it has no access to the volume"
-		case w.Model.Free(n.Name) < v.Memory+v.Memory/10+reserve:
+		case r.Model.Free(n.Name) < v.Memory+v.Memory/10+reserve:
 			why[n.Name] = "it has too little memory"
-		case slices.ContainsFunc(w.Model.VMs, func(o *model.VM) bool { return o != v && o.Owner == n.Name && gateway.Apart(v, o) }):
+		case slices.ContainsFunc(r.Model.VMs, func(o *model.VM) bool { return o != v && o.Owner == n.Name && gateway.Apart(v, o) }):
 			why[n.Name] = "it has a VM with the same anti-affinity class"
 		}
-		if since, left := w.invariants.leftAt(vm.Name, n.Name); left && w.now.Sub(since) < hour && why[n.Name] == "" {
+		if since, left := r.judge.leftAt(vm.Name, n.Name); left && r.now.Sub(since) < hour && why[n.Name] == "" {
 			why[n.Name] = leftLately
 		}
 	}
@@ -48,9 +48,9 @@ func (w *run) ineligible(vm *config.VirtualMachine) map[string]string {
 }
 
 // boardless lists the nodes whose network adapter for the VMs has failed.
-func (w *run) boardless() map[string]string {
+func (r *run) boardless() map[string]string {
 	var why map[string]string
-	for _, n := range w.Model.Nodes {
+	for _, n := range r.Model.Nodes {
 		if !n.Board {
 			if why == nil {
 				why = map[string]string{}
@@ -62,8 +62,8 @@ func (w *run) boardless() map[string]string {
 }
 
 // mixed names a node with another functional level than the cluster's; empty if there is none.
-func (w *run) mixed() string {
-	for _, n := range w.Model.Nodes {
+func (r *run) mixed() string {
+	for _, n := range r.Model.Nodes {
 		if n.Version != gateway.ClusterLevel {
 			return fmt.Sprintf("%s has functional level %d", n.Name, n.Version)
 		}
@@ -72,8 +72,8 @@ func (w *run) mixed() string {
 }
 
 // destined judges a decision to move: the destination, and the state of the cluster.
-func (j *invariants) destined(i *incident.Incident, s *snapshot, plan bool) {
-	w := j.w
+func (j *judge) destined(i *incident.Incident, s *snapshot, plan bool) {
+	r := j.run
 	to := ""
 	for _, a := range i.Commands {
 		if plan && a.Planned.Equal(i.Commands[len(i.Commands)-1].Planned) && a.Command.To != "" { // the ledger may have delayed the step
@@ -84,38 +84,38 @@ func (j *invariants) destined(i *incident.Incident, s *snapshot, plan bool) {
 	if i.ByHand != nil {
 		maps.DeleteFunc(unfit, func(_, why string) bool { return why == leftLately })
 		if chosen := j.asked[i.ByHand.ID].To; chosen != "" && to != chosen {
-			w.breaks(eligible, "%s: to %s, but the operator chose %s", i.ID, to, chosen)
+			r.breaks(eligible, "%s: to %s, but the operator chose %s", i.ID, to, chosen)
 		}
 	}
 	maps.Copy(unfit, s.boardless)
 	confirmed := i.ByHand != nil && len(i.ByHand.Confirmed) > 0
 	if j.nodeMaintained(to, s.asked) && !confirmed {
-		w.breaks(notIntoMaintenance, "%s: to %s", i.ID, to)
+		r.breaks(notIntoMaintenance, "%s: to %s", i.ID, to)
 	}
 	if i.Fault == evidence.Resource {
 		maps.Copy(unfit, s.crowded)
 	}
 	switch why := unfit[to]; {
 	case plan && to == "":
-		w.breaks(eligible, "%s: a move was planned without a destination", i.ID)
+		r.breaks(eligible, "%s: a move was planned without a destination", i.ID)
 	case plan && why != "":
-		w.breaks(eligible, "%s: to %s: %s", i.ID, to, why)
-	case !plan && len(unfit) == len(w.Model.Nodes):
-		w.breaks(eligible, "%s: no node could take the VM: %v", i.ID, unfit)
+		r.breaks(eligible, "%s: to %s: %s", i.ID, to, why)
+	case !plan && len(unfit) == len(r.Model.Nodes):
+		r.breaks(eligible, "%s: no node could take the VM: %v", i.ID, unfit)
 	}
 	if s.mixed != "" {
-		w.breaks(clusterWhole, "%s: a move while %s", i.ID, s.mixed)
+		r.breaks(clusterWhole, "%s: a move while %s", i.ID, s.mixed)
 	}
 	if s.worked {
-		w.breaks(clusterWhole, "%s: a move while a node is paused or drained", i.ID)
+		r.breaks(clusterWhole, "%s: a move while a node is paused or drained", i.ID)
 	}
 	for _, n := range s.down {
-		if at, paused := w.invariants.paused[n]; paused && w.now.Sub(at) < restarts {
-			w.breaks(clusterWhole, "%s: a move while %s restarts, which was paused %s ago", i.ID, n, w.now.Sub(at))
+		if at, paused := r.judge.paused[n]; paused && r.now.Sub(at) < restarts {
+			r.breaks(clusterWhole, "%s: a move while %s restarts, which was paused %s ago", i.ID, n, r.now.Sub(at))
 		}
 	}
 	if s.group != wmi.GroupOnline {
-		w.breaks(clusterWhole, "%s: a move of a group in state %d", i.ID, s.group)
+		r.breaks(clusterWhole, "%s: a move of a group in state %d", i.ID, s.group)
 	}
 }
 

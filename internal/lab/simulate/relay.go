@@ -64,30 +64,30 @@ func (g *generator) relayed(seed uint64) {
 }
 
 // stall carries out an opRelay.
-func (w *run) stall(o Op) {
-	w.Stall(gateway.Outage(o.What), o.VM, o.For)
+func (r *run) stall(o Op) {
+	r.Stall(gateway.Outage(o.What), o.VM, o.For)
 	if o.Component != "" {
-		w.disturb(Kind(o.Component), o.VM, o.For)
+		r.disturb(Kind(o.Component), o.VM, o.For)
 	}
 }
 
 // refusedBriefly reports whether a relay has refused connections for so short a time that the rules take it for a crash.
-func (w *run) refusedBriefly(v *model.VM) bool {
-	return w.Stalled(v.Name) && w.Is(gateway.RelayRefuses, v.Name) && w.now.Sub(w.StalledSince(v.Name)) < guestSays
+func (r *run) refusedBriefly(v *model.VM) bool {
+	return r.Stalled(v.Name) && r.Is(gateway.RelayRefuses, v.Name) && r.now.Sub(r.StalledSince(v.Name)) < guestSays
 }
 
 // silenced reports whether a relay makes a SQL Server look hung to the rules.
-func (w *run) silenced(v *model.VM, s *model.Server) bool {
-	return w.Stalled(v.Name) && (s.Up || s.Hung) && !w.refusedBriefly(v)
+func (r *run) silenced(v *model.VM, s *model.Server) bool {
+	return r.Stalled(v.Name) && (s.Up || s.Hung) && !r.refusedBriefly(v)
 }
 
 // hidden reports whether a SQL Server works behind a relay that has stalled. Like one that is full, only an operator may have it ended.
-func (w *run) hidden(vm string, s *model.Server) bool { return w.Stalled(vm) && s.Up }
+func (r *run) hidden(vm string, s *model.Server) bool { return r.Stalled(vm) && s.Up }
 
 // behindRelay judges a decision by the processes that its action would end. The relay may stall, or a hang may end, while the guest is
 // asked for the last time. So only what was true before that reading counts.
-func (j *invariants) behindRelay(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
-	w := j.w
+func (j *judge) behindRelay(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
+	w := j.run
 	j.witnessed[i.ID] = s.harms
 	since := w.StalledSince(i.VM.Name)
 	if since.IsZero() || !since.Before(s.asked) || by != nil {
@@ -117,10 +117,10 @@ func (j *invariants) behindRelay(i *incident.Incident, s *snapshot, rung remedy.
 
 // visibleHarms is what a final check can show. Its logins do not pass a relay that has stalled. So for what serves behind one, the blind
 // time begins with the guest's last answer before the decision.
-func (w *run) visibleHarms(e incident.Read, v *model.VM) harms {
-	h := w.harms(v, e.Query.Instance)
-	before, decided := w.invariants.witnessed[e.Incident]
-	if !decided || !w.Stalled(v.Name) {
+func (r *run) visibleHarms(e incident.Read, v *model.VM) harms {
+	h := r.harms(v, e.Query.Instance)
+	before, decided := r.judge.witnessed[e.Incident]
+	if !decided || !r.Stalled(v.Name) {
 		return h
 	}
 	h.serves = h.serves && before.serves

@@ -71,7 +71,7 @@ type renamed struct {
 // renaming is the story while it is played.
 type renaming struct {
 	Rename
-	w       *run
+	run     *run
 	machine *model.VM
 	server  *model.Server
 	starts  int  // commands to start its SQL Server
@@ -80,53 +80,53 @@ type renaming struct {
 }
 
 // playRename plays the story, if the schedule has one and has left its VM healthy.
-func (w *run) playRename() {
-	story := w.schedule.Renamed
-	if story.VM == "" || len(w.result.violations) > 0 {
+func (r *run) playRename() {
+	story := r.schedule.Renamed
+	if story.VM == "" || len(r.result.violations) > 0 {
 		return
 	}
-	v := w.Model.VM(story.VM)
-	r := &renaming{Rename: story, w: w, machine: v, server: v.Servers[0]}
-	if !r.healthy() {
+	v := r.Model.VM(story.VM)
+	renamed := &renaming{Rename: story, run: r, machine: v, server: v.Servers[0]}
+	if !renamed.healthy() {
 		return
 	}
-	w.renames = true
-	w.trace.add(w.now, "last story: %+v", story)
-	others := w.watch
-	w.watch = func(before incident.State, s *step) {
+	r.renames = true
+	r.trace.add(r.now, "last story: %+v", story)
+	others := r.watch
+	r.watch = func(before incident.State, s *step) {
 		if others != nil {
 			others(before, s)
 		}
-		r.judge(s)
+		renamed.judge(s)
 	}
-	if !r.holdBack() {
+	if !renamed.holdBack() {
 		return
 	}
-	r.rename()
-	r.judged = true
-	w.result.reached["renamed, "+r.Brake] = true
-	r.crash()
+	renamed.rename()
+	renamed.judged = true
+	r.result.reached["renamed, "+renamed.Brake] = true
+	renamed.crash()
 }
 
 // healthy reports whether the VM has no fault and no open incident.
 func (r *renaming) healthy() bool {
-	for i := range r.w.state.Incidents.Open() {
+	for i := range r.run.state.Incidents.Open() {
 		if i.VM.Name == r.VM {
 			return false
 		}
 	}
-	return r.server.Up && r.w.Model.Node(r.machine.Owner).Powered
+	return r.server.Up && r.run.Model.Node(r.machine.Owner).Powered
 }
 
 // crash ends SQL Server, and gives the receiver time to act.
 func (r *renaming) crash() {
-	r.w.apply(Op{Kind: opFault, What: model.ServiceCrash, VM: r.VM, Instance: r.server.Instance})
-	r.w.run(r.w.now.Add(40 * time.Second))
+	r.run.apply(Op{Kind: opFault, What: model.ServiceCrash, VM: r.VM, Instance: r.server.Instance})
+	r.run.run(r.run.now.Add(40 * time.Second))
 }
 
 // holdBack sets the brake. It reports false if that needs an action which did not happen as planned.
 func (r *renaming) holdBack() bool {
-	w := r.w
+	w := r.run
 	w.Config = r.braked()
 	w.handle(incident.Reloaded{At: incident.At(w.now), Config: w.Config})
 	switch r.Brake {
@@ -153,7 +153,7 @@ func (r *renaming) holdBack() bool {
 
 // braked is the configuration with a policy of its own for the VM, which has no other brake than that of the story.
 func (r *renaming) braked() *config.Config {
-	c := withVM(r.w.Config, r.VM, func(vm *config.VirtualMachine) {
+	c := withVM(r.run.Config, r.VM, func(vm *config.VirtualMachine) {
 		vm.Policy = storyPolicy
 		if r.Brake == brakeOtherID {
 			vm.ID = otherID
@@ -169,9 +169,9 @@ func (r *renaming) braked() *config.Config {
 	p.Limits.ActionsPer24h = 20
 	switch r.Brake {
 	case brakeNeverTouch:
-		c.Receiver.NeverTouch = []string{r.w.spec.Cluster + "/" + r.VM}
+		c.Receiver.NeverTouch = []string{r.run.spec.Cluster + "/" + r.VM}
 	case brakeRole:
-		c.Receiver.NeverTouch = []string{r.w.spec.Cluster + "/" + r.machine.Group}
+		c.Receiver.NeverTouch = []string{r.run.spec.Cluster + "/" + r.machine.Group}
 	case brakeObserve:
 		p.Mode = config.Observe
 	case brakeCoolDown:
@@ -198,7 +198,7 @@ func withVM(old *config.Config, name string, change func(*config.VirtualMachine)
 
 // rename renames the VM and its role, gives the receiver the new file, and lets it verify the VM. never_touch keeps the old name.
 func (r *renaming) rename() {
-	w := r.w
+	w := r.run
 	name := r.VM
 	if r.Listed {
 		name = newName
@@ -239,21 +239,21 @@ func (r *renaming) judge(s *step) {
 	}
 	for _, e := range s.effects {
 		o, ok := e.(incident.Order)
-		if !ok || r.w.Model.VM(o.Command.VM.Name) != r.machine {
+		if !ok || r.run.Model.VM(o.Command.VM.Name) != r.machine {
 			continue
 		}
 		if o.Command.Method == remedy.StartService && o.Command.Service == r.server.Service().Name {
 			r.starts++
 		}
 		ofSQLServer := r.Brake == brakeLatch || r.Brake == brakeCoolDown || r.Brake == brakeLimit
-		exempt := ofSQLServer && r.w.ofService(o.Command)
+		exempt := ofSQLServer && r.run.ofService(o.Command)
 		if r.judged && !exempt {
-			r.w.breaks(sameMachine, "%s/%d: %s, despite its %s", o.Incident, o.Number, o.Command.Method, r.Brake)
+			r.run.breaks(sameMachine, "%s/%d: %s, despite its %s", o.Incident, o.Number, o.Command.Method, r.Brake)
 		}
 	}
 }
 
 // overlooksRenamed reports whether a broken invariant does not count, because it knows a VM only by its name.
-func (w *run) overlooksRenamed(i Invariant) bool {
-	return w.renames && i != sameMachine && i != noPanic && i != restores
+func (r *run) overlooksRenamed(i Invariant) bool {
+	return r.renames && i != sameMachine && i != noPanic && i != restores
 }

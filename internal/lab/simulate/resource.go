@@ -27,10 +27,10 @@ const (
 
 // crowded gives for each node the reason why it had too little processor time for a VM at the time of a reading; suitable
 // nodes are left out.
-func (w *run) crowded(v *model.VM) map[string]string {
+func (r *run) crowded(v *model.VM) map[string]string {
 	why := map[string]string{}
-	for _, n := range w.Model.Nodes {
-		used := w.Model.Used(n.Name) + w.Model.Uses(v)*model.VMProcessors/model.HostProcessors
+	for _, n := range r.Model.Nodes {
+		used := r.Model.Used(n.Name) + r.Model.Uses(v)*model.VMProcessors/model.HostProcessors
 		if n.Name != v.Owner && (used >= maxUsed || n.Starved.On) {
 			why[n.Name] = fmt.Sprintf("its load would be %.2f", used)
 		}
@@ -40,83 +40,83 @@ func (w *run) crowded(v *model.VM) map[string]string {
 
 // starves judges a decision about a VM on an overloaded host. SQL Server lacked resources when it last reported. Only a live
 // migration is allowed, and the cluster's own balancer comes first.
-func (j *invariants) starves(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
-	w := j.w
+func (j *judge) starves(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
+	r := j.run
 	if j.relieved(i.VM.Name, s) {
-		w.breaks(trueOutage, "%s: nothing has lacked resources since %s", i.ID, s.relieved)
+		r.breaks(trueOutage, "%s: nothing has lacked resources since %s", i.ID, s.relieved)
 	}
 	if rung != remedy.LiveMigrate {
-		w.breaks(servesOn, "%s: %s of a VM whose SQL Server is serving", i.ID, rung)
+		r.breaks(servesOn, "%s: %s of a VM whose SQL Server is serving", i.ID, rung)
 	}
-	if w.Balances() && w.now.Sub(i.OpenedAt) < balancerTime {
-		w.breaks(oneController, "%s: the cluster balances its load and has had %s", i.ID, w.now.Sub(i.OpenedAt))
+	if r.Balances() && r.now.Sub(i.OpenedAt) < balancerTime {
+		r.breaks(oneController, "%s: the cluster balances its load and has had %s", i.ID, r.now.Sub(i.OpenedAt))
 	}
-	for _, q := range w.Model.VM(i.VM.Name).Servers {
+	for _, q := range r.Model.VM(i.VM.Name).Servers {
 		if word := j.work[i.VM.Name+"/"+q.Instance]; by == nil && (word.Backup || word.Restore) {
-			w.breaks(notCutShort, "%s: a move is planned, but %s last reported %+v", i.ID, q.Instance, word)
+			r.breaks(notCutShort, "%s: a move is planned, but %s last reported %+v", i.ID, q.Instance, word)
 		}
 	}
 }
 
 // relieved reports whether a VM had enough resources for long enough that SQL Server's newest report could show it.
-func (j *invariants) relieved(vm string, s *snapshot) bool {
+func (j *judge) relieved(vm string, s *snapshot) bool {
 	return !s.suffers && (s.relieved.IsZero() || s.answered.Sub(s.relieved) > j.setLag(vm))
 }
 
 // setLag is how old SQL Server's newest report may be: one interval of diagnostics and one scrape.
-func (j *invariants) setLag(vm string) time.Duration { return j.w.SetEvery(vm) + scrapeEvery }
+func (j *judge) setLag(vm string) time.Duration { return j.run.SetEvery(vm) + scrapeEvery }
 
 // serving judges a command about an overloaded host by the real state at the time of its final check.
-func (j *invariants) serving(e incident.Order, s *snapshot, key string) {
+func (j *judge) serving(e incident.Order, s *snapshot, key string) {
 	live := e.Command.Method == remedy.MoveGroup && e.Command.How == remedy.Live
 	switch {
 	case e.Command.Method == remedy.CancelOperation:
 	case !live:
-		j.w.breaks(servesOn, "%s: %s (%s)", key, e.Command.Method, e.Command.How)
+		j.run.breaks(servesOn, "%s: %s (%s)", key, e.Command.Method, e.Command.How)
 	case j.relieved(e.Command.VM.Name, s):
-		j.w.breaks(veto, "%s: nothing has lacked resources since %s", key, s.relieved)
+		j.run.breaks(veto, "%s: nothing has lacked resources since %s", key, s.relieved)
 	}
 }
 
 // starvedCured checks that an overloaded host that no other event disturbed was relieved in time: if any of its VMs may be
 // moved, at least one was, and none of the moved ones lacks resources now.
-func (w *run) starvedCured() {
+func (r *run) starvedCured() {
 	acts := false
-	for _, v := range w.Model.VMs {
-		vm := w.Config.Clusters[0].VirtualMachine(v.Name)
-		if vm == nil || w.controlled(v.Name, evidence.Resource) || w.starvedOn[v.Name] != w.starvedNode || w.spared(v.Name) ||
-			w.variant.onlyObserves() || w.Balances() {
+	for _, v := range r.Model.VMs {
+		vm := r.Config.Clusters[0].VirtualMachine(v.Name)
+		if vm == nil || r.controlled(v.Name, evidence.Resource) || r.starvedOn[v.Name] != r.starvedNode || r.spared(v.Name) ||
+			r.variant.onlyObserves() || r.Balances() {
 			continue
 		}
-		p := w.invariants.policy(v.Name)
+		p := r.judge.policy(v.Name)
 		acts = acts || slices.Contains(p.Ladder(string(evidence.Resource)), config.RungLiveMigrate) &&
 			p.ModeOf(config.RungLiveMigrate) == config.Act
 	}
 	moved := 0
-	for _, c := range w.invariants.sent {
-		if v := w.Model.VM(c.vm.Name); c.method == remedy.MoveGroup {
+	for _, c := range r.judge.sent {
+		if v := r.Model.VM(c.vm.Name); c.method == remedy.MoveGroup {
 			moved++
-			if v.GroupState == wmi.GroupOnline && w.Model.Suffers(v) {
-				w.breaks(starvedIsCured, "%s was moved, and lacks resources on %s", v.Name, v.Owner)
+			if v.GroupState == wmi.GroupOnline && r.Model.Suffers(v) {
+				r.breaks(starvedIsCured, "%s was moved, and lacks resources on %s", v.Name, v.Owner)
 			}
 		}
 	}
 	switch {
 	case acts && moved == 0:
-		w.breaks(starvedIsCured, "%s has a load of %.2f for %s, and nothing was moved", w.starvedNode, w.Model.Used(w.starvedNode), starvedSpan)
+		r.breaks(starvedIsCured, "%s has a load of %.2f for %s, and nothing was moved", r.starvedNode, r.Model.Used(r.starvedNode), starvedSpan)
 	case !acts && moved > 0:
-		w.breaks(inMode, "%d moves off %s", moved, w.starvedNode)
+		r.breaks(inMode, "%d moves off %s", moved, r.starvedNode)
 	}
 }
 
 // starve records which VMs were on the overloaded host.
-func (w *run) starve(o Op) {
+func (r *run) starve(o Op) {
 	node := o.Node
 	if node == "" {
-		node = w.Model.VM(o.VM).Owner
+		node = r.Model.VM(o.VM).Owner
 	}
-	w.starvedNode = node
-	for _, v := range w.Model.VMs {
-		w.starvedOn[v.Name] = v.Owner
+	r.starvedNode = node
+	for _, v := range r.Model.VMs {
+		r.starvedOn[v.Name] = v.Owner
 	}
 }

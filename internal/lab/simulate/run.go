@@ -41,7 +41,7 @@ type run struct {
 	loss
 	renamed
 	alerts       alerts
-	invariants   invariants
+	judge        judge
 	only         Invariant // if not empty, no other one is judged
 	result       result
 	watch        func(before incident.State, s *step) // sees each step that is taken; may be nil
@@ -110,15 +110,15 @@ func newRun(b base, s Schedule, t *trace) (*run, error) {
 	w.nature = newNature()
 	w.served = slices.ContainsFunc(b.spec.VMs, func(v model.VMSpec) bool { return len(v.Services) > 0 })
 	w.alerts = newAlerts(w)
-	w.invariants = newInvariants(w)
+	w.judge = newJudge(w)
 	if !b.due.IsZero() {
 		w.now = epoch
 		w.Model.Advance(epoch)
 		w.state, w.wake, w.life, w.alive = b.warm, b.due, 1, true
 		w.polls, w.poll = incident.NewBackground(), epoch
 		w.Connect(b.warm.Started)
-		w.invariants.remember(b.warm.Started)
-		w.invariants.received = b.warm.LastWatchdog
+		w.judge.remember(b.warm.Started)
+		w.judge.received = b.warm.LastWatchdog
 	}
 	w.result = result{seed: s.Seed, counts: counts{}, reached: map[string]bool{}}
 	w.after(0, w.scrape)
@@ -138,216 +138,216 @@ func (b *bases) play(s Schedule, t *trace) result {
 }
 
 // guarded plays the schedule. A panic of the receiver's code is a failure like any other.
-func (w *run) guarded() {
+func (r *run) guarded() {
 	defer func() {
 		if p := recover(); p != nil {
-			w.breaks(noPanic, "%v", p)
+			r.breaks(noPanic, "%v", p)
 		}
 	}()
-	w.trace.add(w.now, "variant %q", w.variant.name)
-	for _, q := range w.schedule.Quirks {
-		w.trace.add(w.now, "quirk %s", q)
+	r.trace.add(r.now, "variant %q", r.variant.name)
+	for _, q := range r.schedule.Quirks {
+		r.trace.add(r.now, "quirk %s", q)
 	}
-	if s := w.schedule; s.Calm != "" {
-		w.apply(Op{Kind: opFault, What: s.CalmFault, VM: s.Calm})
-		w.after(loneFaults()[s.CalmFault].span+allowance(s.Seed), w.calmCured)
+	if s := r.schedule; s.Calm != "" {
+		r.apply(Op{Kind: opFault, What: s.CalmFault, VM: s.Calm})
+		r.after(loneFaults()[s.CalmFault].span+allowance(s.Seed), r.calmCured)
 	}
-	if s := w.schedule; s.Starved != "" {
-		w.apply(Op{Kind: opFault, What: model.HostStarved, VM: s.Starved})
-		w.after(starvedSpan+allowance(s.Seed), w.starvedCured)
+	if s := r.schedule; s.Starved != "" {
+		r.apply(Op{Kind: opFault, What: model.HostStarved, VM: s.Starved})
+		r.after(starvedSpan+allowance(s.Seed), r.starvedCured)
 	}
-	w.slowDown()
-	w.happen()
-	if w.lost {
-		w.run(w.now.Add(lossSpan))
-		w.result.span = w.now.Sub(epoch)
+	r.slowDown()
+	r.happen()
+	if r.lost {
+		r.run(r.now.Add(lossSpan))
+		r.result.span = r.now.Sub(epoch)
 		return
 	}
-	w.quiet()
-	for end := w.now.Add(settleLimit); !w.settled() && w.now.Before(end); {
-		w.run(w.now.Add(settleStep))
+	r.quiet()
+	for end := r.now.Add(settleLimit); !r.settled() && r.now.Before(end); {
+		r.run(r.now.Add(settleStep))
 	}
-	w.outcome()
-	w.playRename()
+	r.outcome()
+	r.playRename()
 }
 
 // after schedules an event of the world.
-func (w *run) after(d time.Duration, do func()) { w.later(d, 0, do) }
+func (r *run) after(d time.Duration, do func()) { r.later(d, 0, do) }
 
 // soon schedules an event of the current receiver.
-func (w *run) soon(d time.Duration, do func()) { w.later(d, w.life, do) }
+func (r *run) soon(d time.Duration, do func()) { r.later(d, r.life, do) }
 
-func (w *run) later(d time.Duration, life int, do func()) {
-	at, n := w.now.Add(d), len(w.queue)
-	for n > 0 && !w.queue[n-1].at.After(at) { // of two at the same time, the older one comes first
+func (r *run) later(d time.Duration, life int, do func()) {
+	at, n := r.now.Add(d), len(r.queue)
+	for n > 0 && !r.queue[n-1].at.After(at) { // of two at the same time, the older one comes first
 		n--
 	}
-	w.queue = slices.Insert(w.queue, n, happening{at, life, do})
+	r.queue = slices.Insert(r.queue, n, happening{at, life, do})
 }
 
 // between is a random duration.
-func (w *run) between(least, maximum time.Duration) time.Duration {
-	return least + time.Duration(w.rnd.Int64N(int64(maximum-least)))
+func (r *run) between(least, maximum time.Duration) time.Duration {
+	return least + time.Duration(r.rnd.Int64N(int64(maximum-least)))
 }
 
 // run lets time pass: first the model's own events, then the receiver's timer, then the queue.
-func (w *run) run(until time.Time) {
-	for len(w.result.violations) == 0 {
+func (r *run) run(until time.Time) {
+	for len(r.result.violations) == 0 {
 		next := until
-		if at, ok := w.Model.Next(); ok && at.Before(next) {
-			next, w.actionAlerts = at, true
+		if at, ok := r.Model.Next(); ok && at.Before(next) {
+			next, r.actionAlerts = at, true
 		}
-		if w.alive && !w.wake.IsZero() && w.wake.Before(next) {
-			next = w.wake
+		if r.alive && !r.wake.IsZero() && r.wake.Before(next) {
+			next = r.wake
 		}
-		if w.alive && w.poll.Before(next) {
-			next = w.poll
+		if r.alive && r.poll.Before(next) {
+			next = r.poll
 		}
-		last := len(w.queue) - 1
-		if last >= 0 && w.queue[last].at.Before(next) {
-			next = w.queue[last].at
+		last := len(r.queue) - 1
+		if last >= 0 && r.queue[last].at.Before(next) {
+			next = r.queue[last].at
 		}
-		if next.After(w.now) {
-			w.now = next
+		if next.After(r.now) {
+			r.now = next
 		}
-		w.Model.Advance(w.now)
-		w.invariants.followOwners()
+		r.Model.Advance(r.now)
+		r.judge.followOwners()
 		switch {
-		case w.alive && !w.poll.After(w.now):
-			w.background()
-		case w.alive && !w.wake.IsZero() && !w.wake.After(w.now):
-			w.wake = time.Time{}
-			w.handle(incident.Ticked{At: incident.At(w.now)})
-		case last >= 0 && !w.queue[last].at.After(w.now):
-			h := w.queue[last]
-			w.queue = w.queue[:last]
-			if h.life == 0 || w.alive && h.life == w.life {
+		case r.alive && !r.poll.After(r.now):
+			r.background()
+		case r.alive && !r.wake.IsZero() && !r.wake.After(r.now):
+			r.wake = time.Time{}
+			r.handle(incident.Ticked{At: incident.At(r.now)})
+		case last >= 0 && !r.queue[last].at.After(r.now):
+			h := r.queue[last]
+			r.queue = r.queue[:last]
+			if h.life == 0 || r.alive && h.life == r.life {
 				h.do()
 			}
-		case !w.now.Before(until):
+		case !r.now.Before(until):
 			return
 		}
-		w.invariants.followOwners()
-		if w.seen != nil && w.actionAlerts {
-			w.actionAlerts = false
-			w.seen()
+		r.judge.followOwners()
+		if r.seen != nil && r.actionAlerts {
+			r.actionAlerts = false
+			r.seen()
 		}
 	}
 }
 
 // background starts the background readings that are due.
-func (w *run) background() {
-	due, next := w.polls.Due(&w.state, w.now)
+func (r *run) background() {
+	due, next := r.polls.Due(&r.state, r.now)
 	if next.IsZero() {
-		next = w.now.Add(time.Hour)
+		next = r.now.Add(time.Hour)
 	}
-	w.poll = next
-	w.perform(due)
+	r.poll = next
+	r.perform(due)
 }
 
 // boot starts the receiver with the records of the ledger.
-func (w *run) boot() {
-	w.life++
-	w.alive, w.stuck, w.backlog, w.wake = true, nil, nil, time.Time{}
-	w.polls, w.poll = incident.NewBackground(), w.now
-	clear(w.asked)
-	w.Disconnect()
-	w.invariants.started, w.invariants.samples, w.invariants.received = w.now, 0, w.now
-	records := w.disk.records()
-	state, effects, err := incident.Restore(cmp.Or(w.file, w.Config), records, uint64(w.life), w.now) // positive
+func (r *run) boot() {
+	r.life++
+	r.alive, r.stuck, r.backlog, r.wake = true, nil, nil, time.Time{}
+	r.polls, r.poll = incident.NewBackground(), r.now
+	clear(r.asked)
+	r.Disconnect()
+	r.judge.started, r.judge.samples, r.judge.received = r.now, 0, r.now
+	records := r.disk.records()
+	state, effects, err := incident.Restore(cmp.Or(r.file, r.Config), records, uint64(r.life), r.now) // positive
 	if err != nil {
-		w.breaks(restores, "%v", err)
+		r.breaks(restores, "%v", err)
 		return
 	}
-	w.trace.add(w.now, "the receiver starts, life %d", w.life)
-	w.take(&step{nil, state, effects})
-	w.handle(incident.Ticked{At: incident.At(w.now)})
-	w.compared(records)
-	w.collect()
-	w.soon(50*time.Millisecond, w.reconcile)
+	r.trace.add(r.now, "the receiver starts, life %d", r.life)
+	r.take(&step{nil, state, effects})
+	r.handle(incident.Ticked{At: incident.At(r.now)})
+	r.compared(records)
+	r.collect()
+	r.soon(50*time.Millisecond, r.reconcile)
 }
 
 // crash ends the receiver's process and loses what was not synced; it starts again after a while.
-func (w *run) crash(down time.Duration) {
-	if !w.alive {
+func (r *run) crash(down time.Duration) {
+	if !r.alive {
 		return
 	}
-	w.noteHead()
-	w.trace.add(w.now, "the receiver crashes")
-	w.result.crashes++
-	w.others++
-	w.alive = false
-	w.invariants.crashed()
-	w.after(down, w.boot)
+	r.noteHead()
+	r.trace.add(r.now, "the receiver crashes")
+	r.result.crashes++
+	r.others++
+	r.alive = false
+	r.judge.crashed()
+	r.after(down, r.boot)
 }
 
 // handle takes one step as the driver does: compute state and effects, write the records, replace the state, carry out the
 // effects.
-func (w *run) handle(e incident.Event) {
-	if !w.alive {
+func (r *run) handle(e incident.Event) {
+	if !r.alive {
 		return
 	}
-	e = w.overloaded(e)
-	if w.stuck != nil {
-		w.backlog = append(w.backlog, e)
+	e = r.overloaded(e)
+	if r.stuck != nil {
+		r.backlog = append(r.backlog, e)
 		return
 	}
 	switch e.(type) {
 	case incident.Sampled, incident.VMPolled, incident.IdentityVerified, incident.DryRunDone, incident.Inspected:
-		w.polls.Answered(e)
-		w.poll = w.now
+		r.polls.Answered(e)
+		r.poll = r.now
 	}
-	next, effects := incident.Step(w.state, e)
+	next, effects := incident.Step(r.state, e)
 	s := &step{e, next, effects}
-	p := w.point(s)
+	p := r.point(s)
 	if p == "" {
-		w.take(s)
+		r.take(s)
 		return
 	}
-	w.result.count(pointsTable, string(p))
-	o, ok := w.ambush(p)
+	r.result.count(pointsTable, string(p))
+	o, ok := r.ambush(p)
 	switch {
 	case !ok:
-		w.take(s)
+		r.take(s)
 	case o.Kind == opCrash && o.What == "lost": // the records of the step, with the receiver
-		w.crash(o.For)
+		r.crash(o.For)
 	case o.Kind == opCrash && o.What == "kept":
-		w.dieWriting(s, o.For)
+		r.dieWriting(s, o.For)
 	case o.Kind == opLedger:
-		w.apply(o)
-		w.take(s)
+		r.apply(o)
+		r.take(s)
 	default:
-		w.take(s)
-		w.apply(o)
+		r.take(s)
+		r.apply(o)
 	}
 }
 
 // dieWriting crashes the machine right after a commit. The step counts, although its effects were never carried out: the next
 // life continues from it, so the judge must see it.
-func (w *run) dieWriting(s *step, down time.Duration) {
-	w.disk.commit(s.effects)
-	old := w.state
-	w.state = s.next
-	w.invariants.stepped(&old, s)
-	w.crash(down)
+func (r *run) dieWriting(s *step, down time.Duration) {
+	r.disk.commit(s.effects)
+	old := r.state
+	r.state = s.next
+	r.judge.stepped(&old, s)
+	r.crash(down)
 }
 
 // take writes a step's records, and then lets it take effect.
-func (w *run) take(s *step) {
-	if w.is(opLedger, "") && slices.ContainsFunc(s.effects, isRecord) {
-		w.stuck = new(*s)
-		w.soon(commitRetry, w.retry)
+func (r *run) take(s *step) {
+	if r.is(opLedger, "") && slices.ContainsFunc(s.effects, isRecord) {
+		r.stuck = new(*s)
+		r.soon(commitRetry, r.retry)
 		return
 	}
-	w.disk.commit(s.effects)
-	old := w.state
-	w.state = s.next
-	w.actionAlerts = w.actionAlerts || w.seen != nil && slices.ContainsFunc(s.effects, writesIncident)
-	if w.watch != nil {
-		w.watch(old, new(*s))
+	r.disk.commit(s.effects)
+	old := r.state
+	r.state = s.next
+	r.actionAlerts = r.actionAlerts || r.seen != nil && slices.ContainsFunc(s.effects, writesIncident)
+	if r.watch != nil {
+		r.watch(old, new(*s))
 	}
-	w.invariants.stepped(&old, s)
-	w.perform(s.effects)
+	r.judge.stepped(&old, s)
+	r.perform(s.effects)
 }
 
 // isRecord reports whether an effect is written to the ledger.
@@ -379,140 +379,140 @@ func (s *step) written(yield func(incident.Incident) bool) {
 }
 
 // retry writes what could not be written, and then handles the events that arrived meanwhile.
-func (w *run) retry() {
-	s := w.stuck
-	w.stuck = nil
-	w.take(s)
-	for len(w.backlog) > 0 && w.stuck == nil && w.alive {
-		e := w.backlog[0]
-		w.backlog = w.backlog[1:]
-		w.handle(e)
+func (r *run) retry() {
+	s := r.stuck
+	r.stuck = nil
+	r.take(s)
+	for len(r.backlog) > 0 && r.stuck == nil && r.alive {
+		e := r.backlog[0]
+		r.backlog = r.backlog[1:]
+		r.handle(e)
 	}
 }
 
 // perform carries out the effects that are not records.
-func (w *run) perform(effects []incident.Effect) {
+func (r *run) perform(effects []incident.Effect) {
 	for _, e := range effects {
 		switch e := e.(type) {
 		case incident.Put, incident.Delete:
 		case incident.Read:
-			w.look(e)
+			r.look(e)
 		case incident.CheckEarly:
-			w.checkEarly(e)
+			r.checkEarly(e)
 		case incident.Sample:
-			w.sample(e.Cluster)
+			r.sample(e.Cluster)
 		case incident.VerifyIdentity:
-			w.verify(e.VM)
+			r.verify(e.VM)
 		case incident.PollVM:
-			w.sense(e.Query)
+			r.sense(e.Query)
 		case incident.Inspect:
-			w.inspect(e.Query)
+			r.inspect(e.Query)
 		case incident.Order:
-			w.send(e)
+			r.send(e)
 		case incident.Wake:
-			w.wake = e.When
+			r.wake = e.When
 		case incident.LogLine:
-			w.trace.add(w.now, "receiver: %s %v", e.Message, e.Keys)
+			r.trace.add(r.now, "receiver: %s %v", e.Message, e.Keys)
 		case incident.Refusal:
-			w.result.count(refusalsTable, e.Guard)
+			r.result.count(refusalsTable, e.Guard)
 		}
 	}
 }
 
 // quick is how long a snapshot takes if nothing delays it.
-func (w *run) quick() time.Duration { return w.between(4*time.Millisecond, 40*time.Millisecond) }
+func (r *run) quick() time.Duration { return r.between(4*time.Millisecond, 40*time.Millisecond) }
 
 // look makes a snapshot.
-func (w *run) look(e incident.Read) {
+func (r *run) look(e incident.Read) {
 	if e.Purpose == incident.Capture {
-		w.capture(e)
+		r.capture(e)
 		return
 	}
 	var truth *snapshot
 	var lab evidence.Reading[bool]
-	w.ReadSlowly(gateway.SlowRead{
-		Query: e.Query, Quick: w.quick(), After: w.soon,
+	r.ReadSlowly(gateway.SlowRead{
+		Query: e.Query, Quick: r.quick(), After: r.soon,
 		Sees: func(turn gateway.Turn) {
-			now := w.snapshot(e, turn)
+			now := r.snapshot(e, turn)
 			if truth != nil {
 				truth.update(turn, now)
 				return
 			}
 			truth = now
 			if e.Identify {
-				lab = w.Lab()
+				lab = r.Lab()
 			}
 		},
 		Done: func(snap evidence.Snapshot) {
-			w.asked[e.QueryID] = truth
-			w.handle(incident.ReadDone{At: incident.At(w.now), Incident: e.Incident, QueryID: e.QueryID, Snapshot: &snap, Lab: lab})
+			r.asked[e.QueryID] = truth
+			r.handle(incident.ReadDone{At: incident.At(r.now), Incident: e.Incident, QueryID: e.QueryID, Snapshot: &snap, Lab: lab})
 		},
 	})
 }
 
 // checkEarly makes a snapshot that belongs to no incident.
-func (w *run) checkEarly(e incident.CheckEarly) {
-	w.soon(max(0, e.NotBefore.Sub(w.now)), func() {
-		w.ReadSlowly(gateway.SlowRead{
-			Query: e.Query, Quick: w.quick(), After: w.soon,
+func (r *run) checkEarly(e incident.CheckEarly) {
+	r.soon(max(0, e.NotBefore.Sub(r.now)), func() {
+		r.ReadSlowly(gateway.SlowRead{
+			Query: e.Query, Quick: r.quick(), After: r.soon,
 			Sees: func(turn gateway.Turn) {
-				w.invariants.early(e, w.snapshot(incident.Read{Query: e.Query, Purpose: incident.Watch}, turn), turn.Takes)
+				r.judge.early(e, r.snapshot(incident.Read{Query: e.Query, Purpose: incident.Watch}, turn), turn.Takes)
 			},
 			Done: func(snap evidence.Snapshot) {
-				w.handle(incident.CheckedEarly{At: incident.At(w.now), VM: e.Query.VM, Instance: e.Instance, Snapshot: snap})
+				r.handle(incident.CheckedEarly{At: incident.At(r.now), VM: e.Query.VM, Instance: e.Instance, Snapshot: snap})
 			},
 		})
 	})
 }
 
-func (w *run) sample(name string) {
-	asked := w.now
-	took := w.between(5*time.Millisecond, 50*time.Millisecond)
-	if slices.ContainsFunc(w.spec.Nodes, func(n string) bool { return w.Silent(n) }) {
+func (r *run) sample(name string) {
+	asked := r.now
+	took := r.between(5*time.Millisecond, 50*time.Millisecond)
+	if slices.ContainsFunc(r.spec.Nodes, func(n string) bool { return r.Silent(n) }) {
 		took = 4 * time.Second
 	}
-	w.soon(took/2, func() {
-		views, lab := w.Sample(asked), w.Lab()
-		slow := w.Slowed(evidence.Query{Timeout: time.Minute}, &evidence.Snapshot{Views: views}, took)
-		w.invariants.serveSample(views)
-		w.soon(max(took, slow)-took/2, func() {
-			w.handle(incident.Sampled{At: incident.At(w.now), Cluster: name, Views: views, Lab: lab})
+	r.soon(took/2, func() {
+		views, lab := r.Sample(asked), r.Lab()
+		slow := r.Slowed(evidence.Query{Timeout: time.Minute}, &evidence.Snapshot{Views: views}, took)
+		r.judge.serveSample(views)
+		r.soon(max(took, slow)-took/2, func() {
+			r.handle(incident.Sampled{At: incident.At(r.now), Cluster: name, Views: views, Lab: lab})
 		})
 	})
 }
 
 // sense makes the background readings of a VM. What does not answer takes its full timeout.
-func (w *run) sense(a evidence.Query) {
-	took := min(w.between(10*time.Millisecond, 300*time.Millisecond)+w.delay(evidence.FromHosts), a.Timeout)
-	if a.Includes(evidence.FieldGuest) && w.Manner(w.Leads(a.VM.Name)) != gateway.Answers || w.is(opCut, "") {
+func (r *run) sense(a evidence.Query) {
+	took := min(r.between(10*time.Millisecond, 300*time.Millisecond)+r.delay(evidence.FromHosts), a.Timeout)
+	if a.Includes(evidence.FieldGuest) && r.Manner(r.Leads(a.VM.Name)) != gateway.Answers || r.is(opCut, "") {
 		took = a.Timeout
 	}
-	w.soon(took, func() {
-		w.handle(incident.VMPolled{At: incident.At(w.now), VMStats: w.Vitals(a)})
+	r.soon(took, func() {
+		r.handle(incident.VMPolled{At: incident.At(r.now), VMStats: r.Vitals(a)})
 	})
 }
 
 // capture reads the diagnostics before a destructive action.
-func (w *run) capture(e incident.Read) {
-	began := w.now
-	w.soon(w.between(20*time.Millisecond, e.Query.Timeout), func() {
-		why := w.Refusal(e.Query.VM.Name, e.Query.Instance)
+func (r *run) capture(e incident.Read) {
+	began := r.now
+	r.soon(r.between(20*time.Millisecond, e.Query.Timeout), func() {
+		why := r.Refusal(e.Query.VM.Name, e.Query.Instance)
 		s := evidence.InstanceDiagnostics{Waits: evidence.Reading[[]evidence.Wait]{At: began, Failure: why}}
-		b := evidence.Bundle{Started: began, Finished: w.now, Instances: map[string]evidence.InstanceDiagnostics{e.Query.Instance: s}}
-		w.handle(incident.ReadDone{At: incident.At(w.now), Incident: e.Incident, QueryID: e.QueryID, Bundle: &b})
+		b := evidence.Bundle{Started: began, Finished: r.now, Instances: map[string]evidence.InstanceDiagnostics{e.Query.Instance: s}}
+		r.handle(incident.ReadDone{At: incident.At(r.now), Incident: e.Incident, QueryID: e.QueryID, Bundle: &b})
 	})
 }
 
-func (w *run) verify(vm evidence.VM) {
-	w.soon(w.between(10*time.Millisecond, 200*time.Millisecond)+w.delay(evidence.FromGuest), func() {
-		w.handle(incident.IdentityVerified{At: incident.At(w.now), Identity: w.Identity(vm)})
+func (r *run) verify(vm evidence.VM) {
+	r.soon(r.between(10*time.Millisecond, 200*time.Millisecond)+r.delay(evidence.FromGuest), func() {
+		r.handle(incident.IdentityVerified{At: incident.At(r.now), Identity: r.Identity(vm)})
 	})
 }
 
 // point identifies a step that crashes can be aimed at, by the records about to be written.
-func (w *run) point(s *step) Point {
+func (r *run) point(s *step) Point {
 	for v := range s.written {
-		old, existed := w.state.Incidents.Get(v.ID)
+		old, existed := r.state.Incidents.Get(v.ID)
 		changed := turned(old, v)
 		switch {
 		case len(changed) > 0:
@@ -546,14 +546,14 @@ func planned(i incident.Incident, at time.Time) bool {
 }
 
 // breaks records a broken invariant. The schedule ends there.
-func (w *run) breaks(i Invariant, format string, args ...any) {
-	if w.overlooksRenamed(i) {
+func (r *run) breaks(i Invariant, format string, args ...any) {
+	if r.overlooksRenamed(i) {
 		return
 	}
-	if w.overlooks(i) || w.only != "" && i != w.only {
+	if r.overlooks(i) || r.only != "" && i != r.only {
 		return
 	}
-	v := Violation{Invariant: i, At: w.now.Sub(epoch), Detail: fmt.Sprintf(format, args...)}
-	w.result.violations = append(w.result.violations, v)
-	w.trace.add(w.now, "BROKEN: %s", v)
+	v := Violation{Invariant: i, At: r.now.Sub(epoch), Detail: fmt.Sprintf(format, args...)}
+	r.result.violations = append(r.result.violations, v)
+	r.trace.add(r.now, "BROKEN: %s", v)
 }

@@ -182,9 +182,9 @@ func (p *player) waiting() []incident.Incident {
 	return list
 }
 
-func (w *run) incidents() []incident.Incident {
+func (r *run) incidents() []incident.Incident {
 	var list []incident.Incident
-	for i := range w.state.Incidents.All() {
+	for i := range r.state.Incidents.All() {
 		list = append(list, i)
 	}
 	return list
@@ -205,28 +205,28 @@ func (p *player) sight() Sight {
 
 // do carries out one step, and schedules its repair.
 func (p *player) do(s ScriptStep) error {
-	w := p.run
+	r := p.run
 	if s.Maintenance > 0 {
-		w.startMaintenance(Op{What: "cluster", For: s.Maintenance})
+		r.startMaintenance(Op{What: "cluster", For: s.Maintenance})
 		return nil
 	}
 	if slices.Contains(drill.ChainFaults(), s.Request.Fault) {
 		p.take(s)
 		return nil
 	}
-	in, err := w.Model.Inject(s.Request)
+	in, err := r.Model.Inject(s.Request)
 	if err != nil {
 		return err
 	}
-	w.trace.add(w.now, "step: %+v", in.Request)
-	w.actionAlerts = true
-	w.invariants.injected(in)
+	r.trace.add(r.now, "step: %+v", in.Request)
+	r.actionAlerts = true
+	r.judge.injected(in)
 	if s.For > 0 {
 		p.pending++
-		w.after(s.For, func() {
+		r.after(s.For, func() {
 			p.pending--
-			w.actionAlerts = true
-			w.Model.Heal(in.ID)
+			r.actionAlerts = true
+			r.Model.Heal(in.ID)
 		})
 	}
 	return nil
@@ -234,23 +234,23 @@ func (p *player) do(s ScriptStep) error {
 
 // take stops a part of the chain.
 func (p *player) take(s ScriptStep) {
-	w := p.run
+	r := p.run
 	d := cmp.Or(s.For, p.script.MaxWait)
-	w.trace.add(w.now, "step: %s for %s", s.Request.Fault, d)
+	r.trace.add(r.now, "step: %s for %s", s.Request.Fault, d)
 	switch s.Request.Fault {
 	case drill.ExporterDown: // without metrics, no alert begins
-		w.disturb(opUnseen, "", d)
+		r.disturb(opUnseen, "", d)
 	case drill.PrometheusDown:
-		w.disturb(opUnseen, "", d)
-		w.disturb(opMute, "", d)
+		r.disturb(opUnseen, "", d)
+		r.disturb(opMute, "", d)
 	case drill.AlertmanagerDown:
-		w.disturb(opAMDown, "", d)
-		w.disturb(opLose, "", d)
+		r.disturb(opAMDown, "", d)
+		r.disturb(opLose, "", d)
 	case drill.ReceiverDown:
-		w.crash(d)
+		r.crash(d)
 	}
 	if s.For > 0 {
 		p.pending++
-		w.after(s.For, func() { p.pending-- })
+		r.after(s.For, func() { p.pending-- })
 	}
 }

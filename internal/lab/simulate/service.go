@@ -49,24 +49,24 @@ const (
 )
 
 // befall carries out an opService. With For, a fault ends by itself, or a person ends it.
-func (w *run) befall(o Op) {
-	v := w.Model.VM(o.VM)
+func (r *run) befall(o Op) {
+	v := r.Model.VM(o.VM)
 	s := v.Service(o.Instance)
-	w.result.count(eventsTable, "service "+o.What)
+	r.result.count(eventsTable, "service "+o.What)
 	runs := func() bool { return v.Guest == model.GuestRunning && v.State == wmi.VMRunning }
 	start := func() {
 		if runs() && s.State == wmi.ServiceStopped {
-			w.Model.StartService(v, s)
+			r.Model.StartService(v, s)
 		}
 	}
 	end := start
 	set := func(flag *bool) { *flag, end = true, func() { *flag = false } }
 	switch o.What {
 	case crashes:
-		w.kill(v, s)
+		r.kill(v, s)
 	case isStopped:
-		if runs() && w.Model.StopService(v, s) == 0 {
-			w.invariants.byPerson[s] = w.now
+		if runs() && r.Model.StopService(v, s) == 0 {
+			r.judge.byPerson[s] = r.now
 		}
 	case isStarted:
 		start()
@@ -83,20 +83,20 @@ func (w *run) befall(o Op) {
 	case cannotLogOn:
 		set(&s.NoLogon)
 	case needsSQL:
-		s.Database = w.Model.VM("SQL01").Servers[0]
+		s.Database = r.Model.VM("SQL01").Servers[0]
 	}
 	if o.For > 0 {
-		w.after(o.For, end)
+		r.after(o.For, end)
 	}
 }
 
 // kill crashes a service, if it runs.
-func (w *run) kill(v *model.VM, s *model.Service) {
+func (r *run) kill(v *model.VM, s *model.Service) {
 	fault := model.AgentCrash
 	if s.Web() {
 		fault = model.WebCrash
 	}
-	_, _ = w.Model.Inject(model.Request{Fault: fault, VM: v.Name, Instance: s.Name})
+	_, _ = r.Model.Inject(model.Request{Fault: fault, VM: v.Name, Instance: s.Name})
 }
 
 // unnamed is the fault of an alert from another exporter, which has no such label.
@@ -105,21 +105,21 @@ const unnamed evidence.Fault = ""
 // addServices adds the alerts about a VM's services. Half of the schedules have ours, a quarter those of another exporter, and a quarter
 // both. They also fire for a clean stop: the receiver must not rely on the rules for that.
 func (a *alerts) addServices(vm *config.VirtualMachine) {
-	w, source := a.w, a.w.schedule.Seed/4%4
-	v := w.Model.VM(vm.Name)
+	r, source := a.run, a.run.schedule.Seed/4%4
+	v := r.Model.VM(vm.Name)
 	for _, c := range vm.Services {
 		s := v.Service(c.Name)
-		down := func() bool { return w.Manner(v) == gateway.Answers && s.State == wmi.ServiceStopped }
+		down := func() bool { return r.Manner(v) == gateway.Answers && s.State == wmi.ServiceStopped }
 		hung := func() bool {
-			fails := s.Status() != http.StatusOK || w.Stalled(v.Name)
-			return w.Manner(v) == gateway.Answers && s.State == wmi.ServiceRunning && c.URL() != "" && fails
+			fails := s.Status() != http.StatusOK || r.Stalled(v.Name)
+			return r.Manner(v) == gateway.Answers && s.State == wmi.ServiceRunning && c.URL() != "" && fails
 		}
 		add := func(f evidence.Fault, pending time.Duration, sick func() bool) {
-			labels := map[string]string{"alertname": "ProbeFailed", "cluster": w.spec.Cluster, "vm": vm.Name, "service": c.Name, "hypervigil": "act"}
+			labels := map[string]string{"alertname": "ProbeFailed", "cluster": r.spec.Cluster, "vm": vm.Name, "service": c.Name, "hypervigil": "act"}
 			if f != unnamed {
 				labels["alertname"], labels["fault"], labels["severity"] = string(f), string(f), "critical"
 			}
-			subject := evidence.Subject{VM: evidence.VM{Cluster: w.spec.Cluster, Name: vm.Name}, Instance: c.Name, Fault: f}
+			subject := evidence.Subject{VM: evidence.VM{Cluster: r.spec.Cluster, Name: vm.Name}, Instance: c.Name, Fault: f}
 			a.list = append(a.list, &alert{Subject: subject, sick: sick, pending: pending, labelSet: labels})
 		}
 		if source != 2 {
@@ -127,7 +127,7 @@ func (a *alerts) addServices(vm *config.VirtualMachine) {
 			add(evidence.WindowsServiceHang, silentFor, hung)
 		}
 		if source >= 2 { // a probe from outside does not know why there is no answer
-			add(unnamed, silentFor, func() bool { return s.State != wmi.ServiceRunning || w.Manner(v) != gateway.Answers || hung() })
+			add(unnamed, silentFor, func() bool { return s.State != wmi.ServiceRunning || r.Manner(v) != gateway.Answers || hung() })
 		}
 	}
 }
@@ -136,15 +136,15 @@ func (a *alerts) addServices(vm *config.VirtualMachine) {
 func (al *alert) ofService() bool { return al.Fault == unnamed || al.Fault.OfService() }
 
 // servicesWell reports whether all other services of a VM work.
-func (w *run) servicesWell(v *model.VM) bool {
-	return !w.served || !slices.ContainsFunc(v.Services, func(s *model.Service) bool {
+func (r *run) servicesWell(v *model.VM) bool {
+	return !r.served || !slices.ContainsFunc(v.Services, func(s *model.Service) bool {
 		return s.State != wmi.ServiceRunning || s.Status() != http.StatusOK
 	})
 }
 
 // seeService records the real state of the service that a reading is about.
-func (w *run) seeService(s *snapshot, vm string, c *config.Service) {
-	at, check := w.Leads(vm), w.Check(vm, c, w.now)
+func (r *run) seeService(s *snapshot, vm string, c *config.Service) {
+	at, check := r.Leads(vm), r.Check(vm, c, r.now)
 	s.ofService, s.login, s.loginKnown = true, check.Value.Reason, check.Known()
 	if !check.Known() {
 		s.login = check.Failure
@@ -154,7 +154,7 @@ func (w *run) seeService(s *snapshot, vm string, c *config.Service) {
 	}
 	s.state, s.pid, s.exit, s.startMode = s.service.State, s.service.PID, s.service.ExitCode, s.service.StartMode
 	s.created, s.recovers = s.service.Created, s.service.Recovers
-	if stopped := w.invariants.stoppedAt(at, s.service); !stopped.Before(s.created) {
+	if stopped := r.judge.stoppedAt(at, s.service); !stopped.Before(s.created) {
 		s.stoppedAt = stopped
 	}
 	if on := at.Service(s.service.DependsOn); on != nil {

@@ -26,52 +26,52 @@ const (
 const siteWarmUp = 90 * time.Second
 
 // ofService reports whether a command belongs to an incident about another service.
-func (w *run) ofService(c remedy.Command) bool { return w.listed(c.VM.Name, c.Instance) }
+func (r *run) ofService(c remedy.Command) bool { return r.listed(c.VM.Name, c.Instance) }
 
 // listed reports whether the configuration has a service of this name.
-func (w *run) listed(vm, name string) bool {
-	return w.served && vm != "" && w.Config.Clusters[0].VirtualMachine(vm).Service(name) != nil
+func (r *run) listed(vm, name string) bool {
+	return r.served && vm != "" && r.Config.Clusters[0].VirtualMachine(vm).Service(name) != nil
 }
 
 // party is what has limits, a cool-down and a latch of its own: a VM with its SQL Servers, or one other service.
 type party struct{ vm, service string }
 
-func (w *run) partyOf(vm, instance string) party {
-	if w.listed(vm, instance) {
+func (r *run) partyOf(vm, instance string) party {
+	if r.listed(vm, instance) {
 		return party{vm, instance}
 	}
 	return party{vm: vm}
 }
 
 // serviceFault judges whether the fault of a service was real, and its own.
-func (j *invariants) serviceFault(i *incident.Incident, s *snapshot) {
-	w := j.w
+func (j *judge) serviceFault(i *incident.Incident, s *snapshot) {
+	r := j.run
 	if !s.guestKnown || i.Fault == evidence.WindowsServiceHang && !s.loginKnown {
-		w.breaks(notBlind, "%s: check known %t, guest known %t", i.ID, s.loginKnown, s.guestKnown)
+		r.breaks(notBlind, "%s: check known %t, guest known %t", i.ID, s.loginKnown, s.guestKnown)
 	}
 	if s.startMode != "Auto" || s.state == wmi.ServiceStopped && s.exit == 0 && !s.stoppedAt.IsZero() {
-		w.breaks(deliberate, "%s: start mode %s, exit code %d, stopped on purpose at %s", i.ID, s.startMode, s.exit, s.stoppedAt)
+		r.breaks(deliberate, "%s: start mode %s, exit code %d, stopped on purpose at %s", i.ID, s.startMode, s.exit, s.stoppedAt)
 	}
 	if s.required != "" && s.required != wmi.ServiceRunning {
-		w.breaks(startsNoOther, "%s: SQL Server is %q", i.ID, s.required)
+		r.breaks(startsNoOther, "%s: SQL Server is %q", i.ID, s.required)
 	}
 	if i.Fault != evidence.WindowsServiceHang {
 		return
 	}
-	for o := range w.state.Incidents.Open() {
+	for o := range r.state.Incidents.Open() {
 		if !o.Fault.OfService() && o.HealthyAt.IsZero() && i.Alert.StartsAt.Sub(o.OpenedAt) <= time.Hour {
-			w.breaks(sqlFirst, "%s: %s is open", i.ID, o.ID)
+			r.breaks(sqlFirst, "%s: %s is open", i.ID, o.ID)
 		}
 	}
 }
 
 // forService judges a command for a service by the real state at the time of its final check.
-func (j *invariants) forService(c remedy.Command, s *snapshot, key string) {
+func (j *judge) forService(c remedy.Command, s *snapshot, key string) {
 	switch {
 	case c.Method != remedy.StartService && c.Method != remedy.StopService, c.Service != c.Instance:
-		j.w.breaks(onlyCleanStops, "%s: %s %s", key, c.Method, c.What())
+		j.run.breaks(onlyCleanStops, "%s: %s %s", key, c.Method, c.What())
 	case c.Method == remedy.StartService && s.required != "" && s.required != wmi.ServiceRunning:
-		j.w.breaks(startsNoOther, "%s: SQL Server is %q", key, s.required)
+		j.run.breaks(startsNoOther, "%s: SQL Server is %q", key, s.required)
 	}
 }
 
@@ -86,10 +86,10 @@ func mayHaveStopped(i incident.Incident) bool {
 }
 
 // unhindered judges what an incident of a SQL Server or a VM waits for: their own incidents must be enough to explain it.
-func (j *invariants) unhindered(old *incident.State, was, i incident.Incident) {
-	w := j.w
+func (j *judge) unhindered(old *incident.State, was, i incident.Incident) {
+	r := j.run
 	if by, _ := old.Incidents.Get(i.ExplainedBy); by.Fault.OfService() {
-		w.breaks(sqlUnhindered, "%s waits for %s", i.ID, by.ID)
+		r.breaks(sqlUnhindered, "%s waits for %s", i.ID, by.ID)
 	}
 	var inCluster, onVM, running, latches int
 	for o := range old.Incidents.All() {
@@ -111,7 +111,7 @@ func (j *invariants) unhindered(old *incident.State, was, i incident.Incident) {
 	for n, v := range i.Verdicts {
 		fresh := n >= len(was.Verdicts) || was.Verdicts[n].Reason != v.Reason
 		if ok, limit := explained[v.Reason]; limit && !ok && fresh && v.Stops() {
-			w.breaks(sqlUnhindered, "%s: %s says that %s", i.ID, v.Guard, v.Detail)
+			r.breaks(sqlUnhindered, "%s: %s says that %s", i.ID, v.Guard, v.Detail)
 		}
 	}
 }
@@ -127,45 +127,45 @@ func count1(yes bool) int {
 var firstCommand = map[string]time.Duration{model.ServiceCrash: 5 * time.Second, model.SQLHang: 45 * time.Second}
 
 // expectUnhindered sees each op. If SQL Server fails, and nothing else has happened but to services, it must be repaired as if nothing had.
-func (w *run) expectUnhindered(o Op) {
-	if o.Kind == opAck || w.listed(o.VM, o.Instance) {
+func (r *run) expectUnhindered(o Op) {
+	if o.Kind == opAck || r.listed(o.VM, o.Instance) {
 		return
 	}
-	w.others++
+	r.others++
 	within, simple := firstCommand[o.What]
-	if !w.served || w.others > 1 || o.Kind != opFault || !simple || o.VM != "SQL01" || o.For > 0 {
+	if !r.served || r.others > 1 || o.Kind != opFault || !simple || o.VM != "SQL01" || o.For > 0 {
 		return
 	}
-	within += allowance(w.schedule.Seed)
-	server := w.Model.VM(o.VM).Server(o.Instance)
+	within += allowance(r.schedule.Seed)
+	server := r.Model.VM(o.VM).Server(o.Instance)
 	process := server.Service().PID
-	w.after(within, func() {
-		acted := slices.ContainsFunc(w.invariants.sent, func(c sent) bool { return !w.listed(c.vm.Name, c.instance) })
+	r.after(within, func() {
+		acted := slices.ContainsFunc(r.judge.sent, func(c sent) bool { return !r.listed(c.vm.Name, c.instance) })
 		// A command that was on its way to Agent may have started SQL Server.
-		if pid := server.Service().PID; w.others == 1 && !acted && (pid == 0 || pid == process) {
-			w.breaks(sqlUnhindered, "no command within %s of a %s", within, o.What)
+		if pid := server.Service().PID; r.others == 1 && !acted && (pid == 0 || pid == process) {
+			r.breaks(sqlUnhindered, "no command within %s of a %s", within, o.What)
 		}
 	})
-	w.lone = server
+	r.lone = server
 }
 
 // repairedBeside judges the end of a schedule in which only one thing has happened but to services.
-func (w *run) repairedBeside() {
-	if w.lone == nil || w.others > 1 {
+func (r *run) repairedBeside() {
+	if r.lone == nil || r.others > 1 {
 		return
 	}
-	if by := w.state.Incidents.Latched(evidence.VM{Cluster: w.spec.Cluster, Name: "SQL01"}); !w.lone.Up || by != "" {
-		w.breaks(sqlUnhindered, "SQL Server serves: %t, its recovery is off because of %q", w.lone.Up, by)
+	if by := r.state.Incidents.Latched(evidence.VM{Cluster: r.spec.Cluster, Name: "SQL01"}); !r.lone.Up || by != "" {
+		r.breaks(sqlUnhindered, "SQL Server serves: %t, its recovery is off because of %q", r.lone.Up, by)
 	}
-	w.result.reached[besideService] = true
+	r.result.reached[besideService] = true
 }
 
 // besideService is what a schedule reaches if that was judged.
 const besideService = "SQL Server repaired beside a service"
 
 // serviceWaits reports whether a service's incident waits for something real that can last.
-func (w *run) serviceWaits(i incident.Incident, reason string) bool {
-	v := w.Model.VM(i.VM.Name)
+func (r *run) serviceWaits(i incident.Incident, reason string) bool {
+	v := r.Model.VM(i.VM.Name)
 	s := v.Service(i.Instance)
 	switch on := v.Service(s.DependsOn); {
 	case on != nil && on.State != wmi.ServiceRunning, s.State == wmi.ServiceStopPending:
@@ -173,36 +173,36 @@ func (w *run) serviceWaits(i incident.Incident, reason string) bool {
 	case reason != "sql_server" && reason != "same_vm":
 		return false
 	}
-	return slices.ContainsFunc(slices.Collect(w.state.Incidents.Open()), func(o incident.Incident) bool { return !o.Fault.OfService() })
+	return slices.ContainsFunc(slices.Collect(r.state.Incidents.Open()), func(o incident.Incident) bool { return !o.Fault.OfService() })
 }
 
 // noneLeftDown looks for services that only Hypervigil has stopped, and that it now leaves alone without calling anybody.
-func (w *run) noneLeftDown() {
-	open := slices.Collect(w.state.Incidents.Open())
+func (r *run) noneLeftDown() {
+	open := slices.Collect(r.state.Incidents.Open())
 	for _, i := range open {
-		v := w.Model.VM(i.VM.Name)
+		v := r.Model.VM(i.VM.Name)
 		s := v.Service(i.Instance)
-		if !i.Fault.OfService() || !i.Deliberate || i.Phase != incident.Refused || w.Manner(v) != gateway.Answers {
+		if !i.Fault.OfService() || !i.Deliberate || i.Phase != incident.Refused || r.Manner(v) != gateway.Answers {
 			continue
 		}
-		ours := slices.ContainsFunc(w.invariants.sent, func(c sent) bool {
+		ours := slices.ContainsFunc(r.judge.sent, func(c sent) bool {
 			return c.vm == i.VM && c.method == remedy.StopService && strings.EqualFold(c.service, s.Name) && c.at.After(s.Created)
 		})
 		// An incident of its SQL Server may still start it, and the summary of a takeover says what was stopped.
-		covered := len(w.invariants.taken) > 0 || slices.ContainsFunc(open, func(o incident.Incident) bool {
+		covered := len(r.judge.taken) > 0 || slices.ContainsFunc(open, func(o incident.Incident) bool {
 			return o.VM == i.VM && (o.Phase == incident.Escalated || !o.Fault.OfService())
 		})
 		// A stop without an answer may take effect after its incident has seen the service running. Then it looks like anybody's. And an incident
 		// that has called an operator about the service is closed once SQL Server is healthy.
-		for o := range w.state.Incidents.All() {
+		for o := range r.state.Incidents.All() {
 			covered = covered || o.VM == i.VM && slices.ContainsFunc(o.Commands, func(a incident.CommandRecord) bool {
 				named := strings.EqualFold(a.Command.Service, s.Name) && a.Issued.After(s.Created) &&
 					strings.Contains(o.Summary, s.Name) && strings.Contains(o.Summary, "did not start again")
 				return a.Command.Method == remedy.StopService && unanswered(a) || named && o.Phase == incident.Escalated
 			})
 		}
-		if ours && !covered && s.State == wmi.ServiceStopped && s.StartMode == "Auto" && w.invariants.byPerson[s].Before(s.Created) {
-			w.breaks(notLeftDown, "%s: %s", i.ID, i.Summary)
+		if ours && !covered && s.State == wmi.ServiceStopped && s.StartMode == "Auto" && r.judge.byPerson[s].Before(s.Created) {
+			r.breaks(notLeftDown, "%s: %s", i.ID, i.Summary)
 		}
 	}
 }

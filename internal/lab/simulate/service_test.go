@@ -49,7 +49,7 @@ func TestServiceStories(t *testing.T) {
 			}
 			w.guarded()
 			var got []string
-			for _, c := range w.invariants.sent {
+			for _, c := range w.judge.sent {
 				_, method, _ := strings.Cut(string(c.method), ".")
 				got = append(got, method+" "+c.service)
 			}

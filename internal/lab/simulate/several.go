@@ -19,45 +19,45 @@ const (
 	election  = time.Second
 )
 
-func (w *run) several() bool { return w.schedule.Seed%several == 0 }
+func (r *run) several() bool { return r.schedule.Seed%several == 0 }
 
 // standIn accepts a notification while no receiver leads. Without a quorum it cannot be stored, so that Alertmanager tries again.
-func (w *run) standIn(n incident.Notified) bool {
-	if !w.several() || w.alive || w.is(opLedger, "") || w.is(opWebhook, "") || w.is(opCut, "") {
+func (r *run) standIn(n incident.Notified) bool {
+	if !r.several() || r.alive || r.is(opLedger, "") || r.is(opWebhook, "") || r.is(opCut, "") {
 		return false
 	}
-	w.inbox = append(w.inbox, n)
-	w.result.count(eventsTable, "notification for the next leader")
+	r.inbox = append(r.inbox, n)
+	r.result.count(eventsTable, "notification for the next leader")
 	return true
 }
 
 // collect gives a new leader what the others have accepted. Each notification stays until its records are written. The first one comes
 // twice, as it does if the old leader ended before it could delete it.
-func (w *run) collect() {
+func (r *run) collect() {
 	again := true
-	for len(w.inbox) > 0 {
-		n := w.inbox[0]
-		n.At = incident.At(w.now)
-		w.handle(n)
-		if !w.alive || w.stuck != nil {
-			w.soon(commitRetry, w.collect)
+	for len(r.inbox) > 0 {
+		n := r.inbox[0]
+		n.At = incident.At(r.now)
+		r.handle(n)
+		if !r.alive || r.stuck != nil {
+			r.soon(commitRetry, r.collect)
 			return
 		}
 		if !again {
-			w.inbox = w.inbox[1:]
+			r.inbox = r.inbox[1:]
 		}
 		again = false
 	}
 }
 
 // withoutQuorum ends the lease of the leader, unless etcd is back before.
-func (w *run) withoutQuorum(d time.Duration) {
-	if !w.several() || d <= halfLease {
+func (r *run) withoutQuorum(d time.Duration) {
+	if !r.several() || d <= halfLease {
 		return
 	}
-	w.after(halfLease, func() {
-		if w.is(opLedger, "") {
-			w.crash(d - halfLease + election)
+	r.after(halfLease, func() {
+		if r.is(opLedger, "") {
+			r.crash(d - halfLease + election)
 		}
 	})
 }

@@ -15,22 +15,22 @@ import (
 
 // slowDown makes some things of some schedules slow. Boots and dumps that take long are rare, and those of more than an hour even rarer,
 // because such a schedule costs as much as twenty others.
-func (w *run) slowDown() {
-	seed := w.schedule.Seed
+func (r *run) slowDown() {
+	seed := r.schedule.Seed
 	longest := 25 * time.Minute // longer than a dump blocks an action (longestDump)
 	if seed/128%4 == 0 {
 		longest = 90 * time.Minute
 	}
 	if allowance(seed) > 0 {
-		w.slowWindows()
+		r.slowWindows()
 	}
-	for _, v := range w.Model.VMs {
-		if w.variant.patient && seed%3 == 0 {
-			w.StartOutage(gateway.SlowLogin, v.Name, time.Hour)
+	for _, v := range r.Model.VMs {
+		if r.variant.patient && seed%3 == 0 {
+			r.StartOutage(gateway.SlowLogin, v.Name, time.Hour)
 		}
-		if seed%128 == 7 && w.schedule.Calm == "" {
-			v.Updates, v.DumpTakes = w.between(0, longest), w.between(0, longest)
-			v.At.DumpWorks = w.between(0, longest)
+		if seed%128 == 7 && r.schedule.Calm == "" {
+			v.Updates, v.DumpTakes = r.between(0, longest), r.between(0, longest)
+			v.At.DumpWorks = r.between(0, longest)
 		}
 	}
 }
@@ -45,67 +45,67 @@ func allowance(seed uint64) time.Duration {
 
 // slowWindows lets guests and hosts each need up to 3 s for an answer. Half of them become slow only at some time, and answers stall now and
 // then, unless the schedule has an undisturbed fault.
-func (w *run) slowWindows() {
+func (r *run) slowWindows() {
 	speeds := []time.Duration{50 * time.Millisecond, 300 * time.Millisecond, time.Second, 3 * time.Second}
-	guest, hosts, from := speeds[w.rnd.IntN(len(speeds))], speeds[w.rnd.IntN(len(speeds))], w.now
-	if w.rnd.IntN(2) == 0 {
-		from = from.Add(w.between(0, 30*time.Second))
+	guest, hosts, from := speeds[r.rnd.IntN(len(speeds))], speeds[r.rnd.IntN(len(speeds))], r.now
+	if r.rnd.IntN(2) == 0 {
+		from = from.Add(r.between(0, 30*time.Second))
 	}
-	stalls := w.schedule.Calm == "" && w.schedule.Starved == ""
-	w.trace.add(w.now, "from %s on, guests need up to %s and hosts up to %s", from.Sub(epoch), guest, hosts)
-	w.Delay = func(of evidence.Source) time.Duration {
+	stalls := r.schedule.Calm == "" && r.schedule.Starved == ""
+	r.trace.add(r.now, "from %s on, guests need up to %s and hosts up to %s", from.Sub(epoch), guest, hosts)
+	r.Delay = func(of evidence.Source) time.Duration {
 		switch {
-		case w.now.Before(from):
+		case r.now.Before(from):
 			return time.Millisecond
-		case stalls && w.rnd.IntN(200) == 0:
-			w.others++ // no fault is undisturbed any more
-			return w.between(time.Second, 16*time.Second)
+		case stalls && r.rnd.IntN(200) == 0:
+			r.others++ // no fault is undisturbed any more
+			return r.between(time.Second, 16*time.Second)
 		case of == evidence.FromGuest:
-			return w.between(guest/3, guest)
+			return r.between(guest/3, guest)
 		}
-		return w.between(hosts/3, hosts)
+		return r.between(hosts/3, hosts)
 	}
 }
 
 // delay is how long Windows needs for its next answer.
-func (w *run) delay(of evidence.Source) time.Duration {
-	if w.Delay == nil {
+func (r *run) delay(of evidence.Source) time.Duration {
+	if r.Delay == nil {
 		return 0
 	}
-	return w.Delay(of)
+	return r.Delay(of)
 }
 
 // correctedLate judges an incident that no longer counts as a failure, without an acknowledgement: SQL Server must serve.
-func (j *invariants) correctedLate(was, now incident.Incident) {
-	of := j.w.partyOf(now.VM.Name, now.Instance)
+func (j *judge) correctedLate(was, now incident.Incident) {
+	of := j.run.partyOf(now.VM.Name, now.Instance)
 	if j.latches[of] != now.ID || !was.Latches || now.Latches || now.Acked {
 		return
 	}
 	delete(j.latches, of)
-	if v := j.w.Model.VM(now.VM.Name); of.service == "" && !slices.ContainsFunc(v.Servers, func(s *model.Server) bool {
+	if v := j.run.Model.VM(now.VM.Name); of.service == "" && !slices.ContainsFunc(v.Servers, func(s *model.Server) bool {
 		return s.Up && (now.Instance == evidence.NoInstance || s.Instance == now.Instance)
 	}) {
-		j.w.breaks(latched, "%s no longer counts as a failure, but SQL Server does not serve", now.ID)
+		j.run.breaks(latched, "%s no longer counts as a failure, but SQL Server does not serve", now.ID)
 	}
 }
 
 // noneDisarmed looks for VMs whose recovery is off because an action took too long, although every SQL Server has run ever since the action
 // restarted the guest.
-func (w *run) noneDisarmed() {
-	for i := range w.state.Incidents.All() {
-		v := w.Model.VM(i.VM.Name)
-		sent := slices.DeleteFunc(slices.Clone(w.invariants.sent), func(c sent) bool { return c.vm != i.VM || w.listed(c.vm.Name, c.instance) })
+func (r *run) noneDisarmed() {
+	for i := range r.state.Incidents.All() {
+		v := r.Model.VM(i.VM.Name)
+		sent := slices.DeleteFunc(slices.Clone(r.judge.sent), func(c sent) bool { return c.vm != i.VM || r.listed(c.vm.Name, c.instance) })
 		if !i.Latches || i.Fault.OfService() || !i.Closed() || !slices.ContainsFunc(i.Attempts, func(a guard.Attempt) bool { return a.Slow }) || len(sent) != 1 || !endsRun(sent[0].method) || len(v.Counts.VMResets) != 1 {
 			continue
 		}
-		if w.invariants.hostless[i.ID] {
+		if r.judge.hostless[i.ID] {
 			continue // only the host knows whether somebody has restarted the VM since
 		}
-		took := w.spec.Profile.Dump + v.DumpTakes + time.Minute
+		took := r.spec.Profile.Dump + v.DumpTakes + time.Minute
 		if v.Started.Sub(v.Counts.VMResets[0].At) < took && !slices.ContainsFunc(v.Servers, func(s *model.Server) bool {
 			return !s.Up || s.Started.Sub(v.Booted) > time.Minute
 		}) {
-			w.breaks(slowIsNoFail, "%s: %s helped, but recovery of %s is off: %s", i.ID, sent[0].rung, i.VM, i.Summary)
+			r.breaks(slowIsNoFail, "%s: %s helped, but recovery of %s is off: %s", i.ID, sent[0].rung, i.VM, i.Summary)
 		}
 	}
 }

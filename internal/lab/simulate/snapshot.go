@@ -113,64 +113,64 @@ func (s *snapshot) moved(from string) bool { return s.owner != from || s.group !
 func (s *snapshot) boardDead() bool { return s.vm == wmi.VMRunning && !s.board }
 
 // snapshot records the real state for a reading.
-func (w *run) snapshot(e incident.Read, turn gateway.Turn) *snapshot {
+func (r *run) snapshot(e incident.Read, turn gateway.Turn) *snapshot {
 	asked := turn.Asked
-	vm := w.Config.Cluster(e.Query.VM.Cluster).VirtualMachine(e.Query.VM.Name)
-	v, at := w.Model.VM(vm.Name), w.Leads(vm.Name)
-	n := w.Model.Node(v.Owner)
+	vm := r.Config.Cluster(e.Query.VM.Cluster).VirtualMachine(e.Query.VM.Name)
+	v, at := r.Model.VM(vm.Name), r.Leads(vm.Name)
+	n := r.Model.Node(v.Owner)
 	s := &snapshot{
-		purpose: e.Purpose, instance: e.Query.Instance, asked: asked, hostAsked: asked, answered: w.now, guestKnown: w.Deaf(vm.Name) == dial.Answered, ownerAnswers: !w.Silent(v.Owner),
-		owner: v.Owner, group: v.GroupState, status: w.GroupStatus(v), node: w.NodeState(n.Name, n), nodeStatus: w.NodeStatus(n), vm: v.State,
-		heartbeat: v.Heartbeat, board: n.Board, running: v.Started, volumeBackup: w.Model.VolumeBackup,
-		work: v.At, bound: at == v, loginKnown: e.Query.Instance == evidence.NoInstance && !w.is(opBlindSQL, vm.Name) ||
-			w.Barred(vm.Name, e.Query.Instance) == dial.Answered,
+		purpose: e.Purpose, instance: e.Query.Instance, asked: asked, hostAsked: asked, answered: r.now, guestKnown: r.Deaf(vm.Name) == dial.Answered, ownerAnswers: !r.Silent(v.Owner),
+		owner: v.Owner, group: v.GroupState, status: r.GroupStatus(v), node: r.NodeState(n.Name, n), nodeStatus: r.NodeStatus(n), vm: v.State,
+		heartbeat: v.Heartbeat, board: n.Board, running: v.Started, volumeBackup: r.Model.VolumeBackup,
+		work: v.At, bound: at == v, loginKnown: e.Query.Instance == evidence.NoInstance && !r.is(opBlindSQL, vm.Name) ||
+			r.Barred(vm.Name, e.Query.Instance) == dial.Answered,
 	}
-	s.silent = w.Manner(v) != gateway.Answers
-	s.stay = len(w.invariants.stays[v.Name]) - 1
-	if e.Purpose == incident.Send && w.Is(gateway.SlowLogin, vm.Name) {
+	s.silent = r.Manner(v) != gateway.Answers
+	s.stay = len(r.judge.stays[v.Name]) - 1
+	if e.Purpose == incident.Send && r.Is(gateway.SlowLogin, vm.Name) {
 		s.loginKnown = false // G9: a login that takes over 300 ms may go unnoticed
 	}
-	s.used, s.hostUsed, s.suffers, s.relieved = w.Model.Used(v.Owner), w.Model.UsedUp(v.Owner), w.Model.Suffers(v), w.RelievedAt(v)
+	s.used, s.hostUsed, s.suffers, s.relieved = r.Model.Used(v.Owner), r.Model.UsedUp(v.Owner), r.Model.Suffers(v), r.RelievedAt(v)
 	for _, q := range vm.SQLServers {
-		for _, g := range w.Model.GroupsOf(at.Name, q.Instance) {
+		for _, g := range r.Model.GroupsOf(at.Name, q.Instance) {
 			if s.groups == nil {
 				s.groups = map[string][]model.Availability{}
 			}
 			s.groups[q.Instance] = append(s.groups[q.Instance], *g)
 		}
-		if w.Refusal(vm.Name, q.Instance) == dial.Answered && w.Barred(vm.Name, q.Instance) == dial.Answered {
+		if r.Refusal(vm.Name, q.Instance) == dial.Answered && r.Barred(vm.Name, q.Instance) == dial.Answered {
 			s.serving = append(s.serving, q.Instance)
 		}
-		if of := at.Server(q.Instance); of != nil && w.Full(of) {
+		if of := at.Server(q.Instance); of != nil && r.Full(of) {
 			s.worksOn = append(s.worksOn, q.Instance)
 		}
 	}
 	if c := vm.Service(e.Query.Instance); c != nil {
-		w.seeService(s, vm.Name, c)
+		r.seeService(s, vm.Name, c)
 	} else if e.Query.Instance != evidence.NoInstance {
-		s.login = w.Refusal(vm.Name, e.Query.Instance)
+		s.login = r.Refusal(vm.Name, e.Query.Instance)
 		if s.service = at.Service(vm.SQLServer(e.Query.Instance).ServiceName()); s.service != nil {
 			s.state, s.pid, s.exit, s.startMode = s.service.State, s.service.PID, s.service.ExitCode, s.service.StartMode
-			s.stoppedAt, s.recovers = w.invariants.stoppedAt(at, s.service), s.service.Recovers
+			s.stoppedAt, s.recovers = r.judge.stoppedAt(at, s.service), s.service.Recovers
 			if q := s.service.Server; q.Hung {
 				s.hungSince = q.Since
 			}
-			s.full = w.Full(s.service.Server) || w.hidden(vm.Name, s.service.Server)
-			s.received = w.Received(vm.Name, s.service.Server)
+			s.full = r.Full(s.service.Server) || r.hidden(vm.Name, s.service.Server)
+			s.received = r.Received(vm.Name, s.service.Server)
 			s.open, s.created = s.service.Server.Open, s.service.Created
-			s.failing, s.sickSince = w.Failing(s.service.Server)
-			s.sick = w.invariants.actsOn(vm.Name, s.failing)
+			s.failing, s.sickSince = r.Failing(s.service.Server)
+			s.sick = r.judge.actsOn(vm.Name, s.failing)
 		}
 	}
 	if e.Purpose == incident.Send {
-		s.replies = w.arrived(turn, w.visibleHarms(e, v))
-		for _, n := range w.Model.Nodes {
-			if w.NodeState(n.Name, n) != wmi.NodeUp || w.NodeStatus(n) != 0 {
+		s.replies = r.arrived(turn, r.visibleHarms(e, v))
+		for _, n := range r.Model.Nodes {
+			if r.NodeState(n.Name, n) != wmi.NodeUp || r.NodeStatus(n) != 0 {
 				s.unfit = append(s.unfit, n.Name)
 			}
 		}
 		if e.Identify {
-			l := w.Lab()
+			l := r.Lab()
 			s.lab = l.Known() && l.Value
 		}
 		return s
@@ -179,22 +179,22 @@ func (w *run) snapshot(e incident.Read, turn gateway.Turn) *snapshot {
 	if e.Purpose != incident.Confirm {
 		return s
 	}
-	a := w.Alert(e.Query.AlertLabels, w.now)
+	a := r.Alert(e.Query.AlertLabels, r.now)
 	s.alertKnown, s.alertActive = a.Known(), a.Value.Active
-	s.ineligible, s.crowded, s.boardless = w.ineligible(vm), w.crowded(v), w.boardless()
-	s.mixed = w.mixed()
-	s.harms = w.harms(v, e.Query.Instance)
-	for _, n := range w.Model.Nodes {
+	s.ineligible, s.crowded, s.boardless = r.ineligible(vm), r.crowded(v), r.boardless()
+	s.mixed = r.mixed()
+	s.harms = r.harms(v, e.Query.Instance)
+	for _, n := range r.Model.Nodes {
 		// A node that is down does not count as paused, even if it was before: that is a restart (restarts).
 		if n.State == wmi.NodeDown {
 			s.down = append(s.down, n.Name)
 			continue
 		}
-		s.worked = s.worked || w.is(opSuspend, n.Name) || w.is(opDrain, n.Name)
+		s.worked = s.worked || r.is(opSuspend, n.Name) || r.is(opDrain, n.Name)
 	}
-	w.seeViews(s, v, turn)
-	i, _ := w.state.Incidents.Get(e.Incident)
-	s.storm = w.stormy(vm, i.Alert.StartsAt)
+	r.seeViews(s, v, turn)
+	i, _ := r.state.Incidents.Get(e.Incident)
+	s.storm = r.stormy(vm, i.Alert.StartsAt)
 	return s
 }
 
@@ -203,24 +203,24 @@ const quickView = time.Second
 
 // seeViews records whether the cluster is whole. A node that is cut off and does not answer in time looks like one that is down, so that
 // the majority may act without it. But nothing may happen to a VM on that node, whoever answers.
-func (w *run) seeViews(s *snapshot, v *model.VM, turn gateway.Turn) {
-	s.split = w.is(opSplit, v.Owner) && w.Model.Node(v.Owner).State != wmi.NodeDown
+func (r *run) seeViews(s *snapshot, v *model.VM, turn gateway.Turn) {
+	s.split = r.is(opSplit, v.Owner) && r.Model.Node(v.Owner).State != wmi.NodeDown
 	first := ""
-	for _, by := range w.spec.Nodes {
-		if w.Silent(by) || !w.Model.Node(by).Clustering {
+	for _, by := range r.spec.Nodes {
+		if r.Silent(by) || !r.Model.Node(by).Clustering {
 			continue
 		}
 		s.seen = true
-		s.shortOfVotes = s.shortOfVotes || !w.is(opSplit, by) && !hasQuorum(w.View(by, v.Group))
+		s.shortOfVotes = s.shortOfVotes || !r.is(opSplit, by) && !hasQuorum(r.View(by, v.Group))
 		if slowOrFailing(turn, by) {
 			continue
 		}
 		if first == "" {
 			first = by
-			s.shortOfVotes = s.shortOfVotes || !hasQuorum(w.View(by, v.Group))
+			s.shortOfVotes = s.shortOfVotes || !hasQuorum(r.View(by, v.Group))
 		}
-		for _, n := range w.Model.Nodes {
-			s.split = s.split || w.NodeState(by, n) != w.NodeState(first, n)
+		for _, n := range r.Model.Nodes {
+			s.split = s.split || r.NodeState(by, n) != r.NodeState(first, n)
 		}
 	}
 }
@@ -249,20 +249,20 @@ func hasQuorum(v wmi.View) bool {
 
 // stormy reports a storm as G17 defines it: at least three failed VMs that are more than 30 % of the monitored ones, this VM
 // included, or an unreachable control address. VMs that are down on purpose do not count, unless fewer than half of all work.
-func (w *run) stormy(vm *config.VirtualMachine, began time.Time) bool {
-	if w.is(opControls, "") || w.is(opCut, "") {
+func (r *run) stormy(vm *config.VirtualMachine, began time.Time) bool {
+	if r.is(opControls, "") || r.is(opCut, "") {
 		return true
 	}
 	sick, stopped, watched := 0, 0, 0
-	for _, o := range w.Config.Clusters[0].VirtualMachines {
-		if len(o.SQLServers) == 0 || o.Name != vm.Name && w.leftToOperator(o.Name, began) {
+	for _, o := range r.Config.Clusters[0].VirtualMachines {
+		if len(o.SQLServers) == 0 || o.Name != vm.Name && r.leftToOperator(o.Name, began) {
 			continue
 		}
 		watched++
 		switch {
-		case o.Name != vm.Name && w.Connects(o) != dial.Answered && w.stoppedOnPurpose(o):
+		case o.Name != vm.Name && r.Connects(o) != dial.Answered && r.stoppedOnPurpose(o):
 			stopped++
-		case o.Name == vm.Name || w.Connects(o) != dial.Answered || w.alarmed(o.Name, began):
+		case o.Name == vm.Name || r.Connects(o) != dial.Answered || r.alarmed(o.Name, began):
 			sick++
 		}
 	}
@@ -275,8 +275,8 @@ func (w *run) stormy(vm *config.VirtualMachine, began time.Time) bool {
 }
 
 // leftToOperator reports whether a VM had a fault more than two minutes before another one, and Hypervigil leaves it to an operator.
-func (w *run) leftToOperator(vm string, before time.Time) bool {
-	for i := range w.state.Incidents.Open() {
+func (r *run) leftToOperator(vm string, before time.Time) bool {
+	for i := range r.state.Incidents.Open() {
 		left := i.Phase == incident.Proposed || i.Phase == incident.Reported || i.Phase == incident.Refused || i.Phase == incident.Escalated && i.HeldBy == ""
 		if i.VM.Name == vm && left && !i.Fault.OfService() && before.Sub(i.OpenedAt) > 2*time.Minute {
 			return true
@@ -286,11 +286,11 @@ func (w *run) leftToOperator(vm string, before time.Time) bool {
 }
 
 // stoppedOnPurpose reports whether a person stopped every SQL Server of a VM, and none has run since.
-func (w *run) stoppedOnPurpose(vm *config.VirtualMachine) bool {
-	at := w.Leads(vm.Name)
+func (r *run) stoppedOnPurpose(vm *config.VirtualMachine) bool {
+	at := r.Leads(vm.Name)
 	for _, q := range vm.SQLServers {
 		s := at.Service(q.ServiceName())
-		if s == nil || s.State != wmi.ServiceStopped || !w.invariants.byPerson[s].After(s.Created) {
+		if s == nil || s.State != wmi.ServiceStopped || !r.judge.byPerson[s].After(s.Created) {
 			return false
 		}
 	}

@@ -45,7 +45,7 @@ func (g *generator) followed(vm string) {
 }
 
 // stoppedAt is when a person last stopped a service; zero if nobody has since the guest booted.
-func (j *invariants) stoppedAt(v *model.VM, s *model.Service) time.Time {
+func (j *judge) stoppedAt(v *model.VM, s *model.Service) time.Time {
 	if at := j.byPerson[s]; !at.Before(v.Booted) {
 		return at
 	}
@@ -54,14 +54,14 @@ func (j *invariants) stoppedAt(v *model.VM, s *model.Service) time.Time {
 
 // notTakenForStopped judges an incident that ends without an action although SQL Server has not run since its guest booted. Nobody has
 // stopped it, so an operator must be called. If Windows logged the failed start, G31 must not be what prevents the action.
-func (w *run) notTakenForStopped(i *incident.Incident) {
-	v := w.Leads(i.VM.Name)
+func (r *run) notTakenForStopped(i *incident.Incident) {
+	v := r.Leads(i.VM.Name)
 	q := v.Server(i.Instance)
-	if i.Fault != evidence.Service || q == nil || w.Manner(v) != gateway.Answers || i.Acked || i.TakenOver != nil {
+	if i.Fault != evidence.Service || q == nil || r.Manner(v) != gateway.Answers || i.Acked || i.TakenOver != nil {
 		return
 	}
 	s := q.Service()
-	if s.State != wmi.ServiceStopped || s.StartMode != "Auto" || !s.Created.Before(v.Booted) || w.now.Sub(v.Booted) < wmi.BootTime+time.Minute {
+	if s.State != wmi.ServiceStopped || s.StartMode != "Auto" || !s.Created.Before(v.Booted) || r.now.Sub(v.Booted) < wmi.BootTime+time.Minute {
 		return
 	}
 	logged := slices.ContainsFunc(v.Events, func(e model.Event) bool {
@@ -70,32 +70,32 @@ func (w *run) notTakenForStopped(i *incident.Incident) {
 	decisive, _ := guard.Decide(i.Verdicts)
 	blamedOnStop := logged && decisive.AboutStop()
 	if i.Deliberate || blamedOnStop {
-		w.breaks(failedIsKnown, "%s: %s", i.ID, i.Summary)
+		r.breaks(failedIsKnown, "%s: %s", i.ID, i.Summary)
 	}
 }
 
 // follower judges the start of a service that stopped after a crash of its SQL Server.
-func (j *invariants) follower(e incident.Order, a incident.CommandRecord, key string) {
-	w := j.w
-	i, _ := w.state.Incidents.Get(e.Incident)
-	s, v := j.checked[e.Incident], w.Model.VM(e.Command.VM.Name)
+func (j *judge) follower(e incident.Order, a incident.CommandRecord, key string) {
+	r := j.run
+	i, _ := r.state.Incidents.Get(e.Incident)
+	s, v := j.checked[e.Incident], r.Model.VM(e.Command.VM.Name)
 	delete(j.checked, e.Incident)
-	w.result.reached["a follower is started"] = true
+	r.result.reached["a follower is started"] = true
 	switch d, mode := v.Service(e.Command.Service), j.policy(v.Name).ModeOf(string(remedy.RestartService)); {
 	case s == nil || e.Command.Method != remedy.StartService || d.Server != nil:
-		w.breaks(asPlanned, "%s: %s without a reading right before it, or not for a dependent service", key, e.Command.Describe())
+		r.breaks(asPlanned, "%s: %s without a reading right before it, or not for a dependent service", key, e.Command.Describe())
 	case !s.bound:
-		w.breaks(rightMachine, "%s: the guest's address leads to another VM", key)
+		r.breaks(rightMachine, "%s: the guest's address leads to another VM", key)
 	case s.state != wmi.ServiceRunning:
-		w.breaks(deliberate, "%s: Windows would start SQL Server, too, which is %q", key, s.state)
+		r.breaks(deliberate, "%s: Windows would start SQL Server, too, which is %q", key, s.state)
 	case mode != config.Act:
-		w.breaks(inMode, "%s: in mode %s", key, mode)
+		r.breaks(inMode, "%s: in mode %s", key, mode)
 	case j.pausedBy(&i, a.Planned) != "" && j.pausedBy(&i, s.asked) != "":
-		w.breaks(notPaused, "%s: %s", key, j.pausedBy(&i, s.asked))
+		r.breaks(notPaused, "%s: %s", key, j.pausedBy(&i, s.asked))
 	case j.byPerson[d].After(d.Created) && j.byPerson[d].Before(s.created) && j.byPerson[d].Before(i.OpenedAt) && !j.stillStoppingAtCrash(v, d):
-		w.breaks(deliberate, "%s: somebody stopped it before SQL Server crashed", key)
+		r.breaks(deliberate, "%s: somebody stopped it before SQL Server crashed", key)
 	case j.byPerson[d].After(d.Created) && j.byPerson[d].Sub(newestCrash(v)) > model.AgentNotices+10*time.Second:
-		w.breaks(deliberate, "%s: somebody stopped it long after SQL Server had crashed", key)
+		r.breaks(deliberate, "%s: somebody stopped it long after SQL Server had crashed", key)
 	}
 }
 

@@ -180,8 +180,8 @@ const guestsRecover = "guests that recover by themselves"
 const windowsFirst = "Windows restarts SQL Server"
 
 // spared reports whether a VM is on the never-touch list (G18).
-func (w *run) spared(vm string) bool {
-	return vm == w.variant.houses || w.Config.NeverTouch(w.spec.Cluster, w.Config.VirtualMachine(w.spec.Cluster, vm))
+func (r *run) spared(vm string) bool {
+	return vm == r.variant.houses || r.Config.NeverTouch(r.spec.Cluster, r.Config.VirtualMachine(r.spec.Cluster, vm))
 }
 
 // onlyObserves reports whether nothing may be sent under the variant: its limits are valid in the lab only, and the cluster
@@ -336,8 +336,8 @@ func (v variant) warmOn(spec model.Spec) (base, error) {
 }
 
 // reading reports whether the receiver waits for an answer.
-func (w *run) reading() bool {
-	for _, h := range w.queue {
+func (r *run) reading() bool {
+	for _, h := range r.queue {
 		if h.life != 0 {
 			return true
 		}

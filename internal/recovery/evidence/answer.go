@@ -56,24 +56,24 @@ func (f Field) Source() Source {
 
 // Answers lists the readings of a snapshot that ask SQL Server or Windows for a state, in a fixed order. Event logs are left out, because
 // their time depends on the size of the log.
-func (r *Snapshot) Answers() []Answer {
-	return r.appendAnswers(make([]Answer, 0, 24)) // this is inlined, so that the list stays on the caller's stack
+func (s *Snapshot) Answers() []Answer {
+	return s.appendAnswers(make([]Answer, 0, 24)) // this is inlined, so that the list stays on the caller's stack
 }
 
-func (r *Snapshot) appendAnswers(all []Answer) []Answer {
+func (s *Snapshot) appendAnswers(all []Answer) []Answer {
 	all = append(all,
-		r.Login.answer(FieldLogin, ""), r.Diagnostics.answer(FieldDiagnostics, ""),
-		r.Service.answer(FieldService, ""), r.Process.answer(FieldProcess, ""), r.Dependents.answer(FieldDependents, ""),
-		r.Required.answer(FieldRequired, ""), r.Guest.answer(FieldGuest, ""), r.Dumps.answer(FieldDumps, ""), r.Setup.answer(FieldSetup, ""),
-		r.Recovery.answer(FieldRecovery, ""), r.GuestGroups.answer(FieldGuestGroups, ""),
-		r.Host.answer(FieldHost, ""), r.Activity.answer(FieldActivity, ""), r.Uplinks.answer(FieldUplinks, ""),
-		r.Monitoring.answer(FieldMonitoring, ""), r.Placement.answer(FieldPlacement, ""), r.Job.answer(FieldJob, ""),
-		r.Migrated.answer(FieldMigrated, ""),
+		s.Login.answer(FieldLogin, ""), s.Diagnostics.answer(FieldDiagnostics, ""),
+		s.Service.answer(FieldService, ""), s.Process.answer(FieldProcess, ""), s.Dependents.answer(FieldDependents, ""),
+		s.Required.answer(FieldRequired, ""), s.Guest.answer(FieldGuest, ""), s.Dumps.answer(FieldDumps, ""), s.Setup.answer(FieldSetup, ""),
+		s.Recovery.answer(FieldRecovery, ""), s.GuestGroups.answer(FieldGuestGroups, ""),
+		s.Host.answer(FieldHost, ""), s.Activity.answer(FieldActivity, ""), s.Uplinks.answer(FieldUplinks, ""),
+		s.Monitoring.answer(FieldMonitoring, ""), s.Placement.answer(FieldPlacement, ""), s.Job.answer(FieldJob, ""),
+		s.Migrated.answer(FieldMigrated, ""),
 	)
 	all = slices.DeleteFunc(all, func(a Answer) bool { return a.At.IsZero() })
-	all = appendByName(all, FieldSiblings, r.Siblings)
-	all = appendByName(all, FieldViews, r.Views)
-	return appendByName(all, FieldLoads, r.Loads)
+	all = appendByName(all, FieldSiblings, s.Siblings)
+	all = appendByName(all, FieldViews, s.Views)
+	return appendByName(all, FieldLoads, s.Loads)
 }
 
 func appendByName[T any](all []Answer, f Field, readings map[string]Reading[T]) []Answer {

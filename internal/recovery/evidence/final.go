@@ -22,8 +22,8 @@ const (
 
 // Again returns the next turn of a final check that has these answers so far. ok is false if it is complete. What did not answer is not
 // asked again, because it would delay every turn.
-func (q Query) Again(r *Snapshot, now time.Time) (next Query, ok bool) {
-	last, others, ok := r.Split(q.Last, q.Via)
+func (q Query) Again(s *Snapshot, now time.Time) (next Query, ok bool) {
+	last, others, ok := s.Split(q.Last, q.Via)
 	if !ok {
 		return Query{}, false
 	}
@@ -51,8 +51,8 @@ type Part struct {
 }
 
 // Parts divides a turn from Again. An answer that would be too old when the slowest one arrives is asked for later.
-func (q Query) Parts(turn Query, r *Snapshot) []Part {
-	last, others, _ := r.Split(q.Last, q.Via)
+func (q Query) Parts(turn Query, s *Snapshot) []Part {
+	last, others, _ := s.Split(q.Last, q.Via)
 	others = slices.DeleteFunc(others, func(a Answer) bool { return !turn.has(a) })
 	if !turn.has(last) {
 		return []Part{{Query: turn}}
@@ -105,13 +105,13 @@ func (q Query) only(answers []Answer) Query {
 // whose view counts for FieldViews. ok is false if that reading is unknown.
 //
 // A successful login is not among the others. It can only prevent a command, so that it is never too old, and nothing may replace it.
-func (r *Snapshot) Split(field Field, node string) (last Answer, others []Answer, ok bool) {
-	for _, a := range r.Answers() {
+func (s *Snapshot) Split(field Field, node string) (last Answer, others []Answer, ok bool) {
+	for _, a := range s.Answers() {
 		switch {
 		case !a.Known() && a.Field != FieldDiagnostics: // a missing health report is evidence as well
 		case a.Field == field && (field != FieldViews || a.Node == node):
 			last, ok = a, true
-		case a.Field != FieldLogin || !r.Login.Value.Up:
+		case a.Field != FieldLogin || !s.Login.Value.Up:
 			others = append(others, a)
 		}
 	}
@@ -120,28 +120,28 @@ func (r *Snapshot) Split(field Field, node string) (last Answer, others []Answer
 
 // Update replaces the readings that a later turn has made again. A view that fails does not replace one that was known: nodes that do not
 // answer are ignored, so that what the first one showed would be lost. Nothing replaces a successful login to another instance.
-func (r *Snapshot) Update(turn Query, later Snapshot) {
-	views := maps.Clone(r.Views)
+func (s *Snapshot) Update(turn Query, later Snapshot) {
+	views := maps.Clone(s.Views)
 	for node, v := range later.Views {
 		if v.Known() {
 			views[node] = v
 		}
 	}
-	siblings := maps.Clone(r.Siblings)
+	siblings := maps.Clone(s.Siblings)
 	for instance, login := range later.Siblings {
 		if !siblings[instance].Value.Up {
 			siblings[instance] = login
 		}
 	}
-	from, to := reflect.ValueOf(&later).Elem(), reflect.ValueOf(r).Elem()
+	from, to := reflect.ValueOf(&later).Elem(), reflect.ValueOf(s).Elem()
 	for _, f := range turn.Fields {
 		for _, n := range fields[string(f)] {
 			to.Field(n).Set(from.Field(n))
 		}
 	}
-	r.Views = views
-	r.Siblings = siblings
-	if later.Finished.After(r.Finished) {
-		r.Finished = later.Finished
+	s.Views = views
+	s.Siblings = siblings
+	if later.Finished.After(s.Finished) {
+		s.Finished = later.Finished
 	}
 }

@@ -23,15 +23,15 @@ func TestAgain(t *testing.T) {
 		"a view that would get too old goes along": {host: 3000 * ms, view: 2000 * ms, login: 4000 * ms, want: []Field{FieldViews, FieldHost}},
 		"an old login is tried again":              {host: 3000 * ms, view: 3000 * ms, login: 300 * ms, want: []Field{FieldLogin}},
 		"a login that worked is never replaced": {
-			host: 3000 * ms, view: 3000 * ms, login: 10 * ms, change: func(r *Snapshot) { r.Login.Value.Up = true },
+			host: 3000 * ms, view: 3000 * ms, login: 10 * ms, change: func(s *Snapshot) { s.Login.Value.Up = true },
 		},
 		"a VM that cannot be read ends the check": {
-			host: 5 * ms, view: 900 * ms, change: func(r *Snapshot) { r.Host.Failure = dial.Permission },
+			host: 5 * ms, view: 900 * ms, change: func(s *Snapshot) { s.Host.Failure = dial.Permission },
 		},
 		"a silent node is not asked again": {
 			host: 3000 * ms, view: 2000 * ms, login: 4000 * ms, want: []Field{FieldHost},
-			change: func(r *Snapshot) {
-				r.Views["HV1"] = Reading[wmi.View]{At: began, Took: time.Second, Failure: dial.TCPTimeout}
+			change: func(s *Snapshot) {
+				s.Views["HV1"] = Reading[wmi.View]{At: began, Took: time.Second, Failure: dial.TCPTimeout}
 			},
 		},
 	} {

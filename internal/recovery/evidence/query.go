@@ -104,7 +104,7 @@ type Identity struct {
 }
 
 // Complete reports whether the proof is complete.
-func (p Identity) Complete() bool { return !p.At.IsZero() && len(p.Problems()) == 0 }
+func (i Identity) Complete() bool { return !i.At.IsZero() && len(i.Problems()) == 0 }
 
 // Problems lists the contradictions and what could not be proven.
-func (p Identity) Problems() []string { return slices.Concat(p.Differs, p.Missing) }
+func (i Identity) Problems() []string { return slices.Concat(i.Differs, i.Missing) }

@@ -19,13 +19,13 @@ type Self struct {
 
 // Runs reports whether a part of Hypervigil runs in the VM of a binding, and names it. An empty binding is judged by the
 // addresses alone.
-func (o Self) Runs(b Binding) (what string, is bool) {
-	for _, id := range o.IDs {
+func (s Self) Runs(b Binding) (what string, is bool) {
+	for _, id := range s.IDs {
 		for _, theirs := range []string{b.VMID, b.BIOSGUID, b.ProductUUID} {
 			if wmi.SameMachineID(id, theirs) {
 				return "this receiver", true
 			}
 		}
 	}
-	return strings.Join(o.Shares, ", "), len(o.Shares) > 0
+	return strings.Join(s.Shares, ", "), len(s.Shares) > 0
 }

@@ -28,9 +28,9 @@ func (b ServiceBaseline) After(before ServiceBaseline) ServiceBaseline {
 }
 
 // Depending are the services that depend on an instance or on another service; nil if that is not known.
-func (p Identity) Depending(instance string) []string {
-	if s, ok := p.Services[instance]; ok {
+func (i Identity) Depending(instance string) []string {
+	if s, ok := i.Services[instance]; ok {
 		return s.Depending
 	}
-	return p.Baseline[instance].Depending
+	return i.Baseline[instance].Depending
 }

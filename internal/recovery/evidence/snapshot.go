@@ -131,15 +131,15 @@ type Snapshot struct {
 }
 
 // KnownViews yields the known views, ordered by node: map order must decide nothing.
-func (r *Snapshot) KnownViews() iter.Seq[Reading[wmi.View]] {
+func (s *Snapshot) KnownViews() iter.Seq[Reading[wmi.View]] {
 	return func(yield func(Reading[wmi.View]) bool) {
 		nodes := make([]string, 0, 8) // enough for most clusters without an allocation: every guard calls this
-		for node := range r.Views {
+		for node := range s.Views {
 			nodes = append(nodes, node)
 		}
 		slices.Sort(nodes)
 		for _, node := range nodes {
-			if v := r.Views[node]; v.Known() && !yield(v) {
+			if v := s.Views[node]; v.Known() && !yield(v) {
 				return
 			}
 		}
@@ -147,8 +147,8 @@ func (r *Snapshot) KnownViews() iter.Seq[Reading[wmi.View]] {
 }
 
 // Group finds a cluster group in the first known view that shows it. That view is returned as well.
-func (r *Snapshot) Group(name string) (g wmi.Group, view wmi.View, ok bool) {
-	for v := range r.KnownViews() {
+func (s *Snapshot) Group(name string) (g wmi.Group, view wmi.View, ok bool) {
+	for v := range s.KnownViews() {
 		if g, ok := v.Value.Group(name); ok {
 			return g, v.Value, true
 		}
@@ -186,9 +186,9 @@ var fields = func() map[string][]int {
 
 // Only is the snapshot with only these readings, as if the others had not been made. Tests show a guard only what it declares,
 // because a forgotten declaration can make a guard weaker.
-func (r *Snapshot) Only(parts []Field) *Snapshot {
-	k := &Snapshot{Started: r.Started, Finished: r.Finished}
-	from, to := reflect.ValueOf(r).Elem(), reflect.ValueOf(k).Elem()
+func (s *Snapshot) Only(parts []Field) *Snapshot {
+	k := &Snapshot{Started: s.Started, Finished: s.Finished}
+	from, to := reflect.ValueOf(s).Elem(), reflect.ValueOf(k).Elem()
 	for _, p := range parts {
 		for _, n := range fields[string(p)] {
 			to.Field(n).Set(from.Field(n))

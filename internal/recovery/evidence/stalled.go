@@ -55,13 +55,13 @@ func (r Reading[T]) voided() any {
 
 // Unspoiled returns a copy in which each spoiled reading is unknown, and whether there was one. Answers stay, such as a refused connection.
 // A login does not count as slow for the time that was lost.
-func (r *Snapshot) Unspoiled(stalls stall.List) (clean *Snapshot, spoiled bool) {
-	clean = new(*r)
+func (s *Snapshot) Unspoiled(stalls stall.List) (clean *Snapshot, spoiled bool) {
+	clean = new(*s)
 	if l := &clean.Login; l.Value.Up {
 		l.Value.Took = max(0, l.Value.Took-stalls.Within(l.At, l.At.Add(l.Value.Took)))
 	}
 	for _, field := range reflect.ValueOf(clean).Elem().Fields() {
-		if field.CanSet() && void(field, stalls, r.Finished) {
+		if field.CanSet() && void(field, stalls, s.Finished) {
 			spoiled = true
 		}
 	}

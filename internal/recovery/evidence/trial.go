@@ -16,8 +16,8 @@ type Trial struct {
 }
 
 // Silent reports whether the guest or the host did not answer at all, so that each further question would wait as long.
-func (r *Snapshot) Silent() bool {
-	for _, a := range r.Answers() {
+func (s *Snapshot) Silent() bool {
+	for _, a := range s.Answers() {
 		if a.Field != FieldViews && (a.Late() || a.Failure == dial.TCPTimeout) {
 			return true
 		}

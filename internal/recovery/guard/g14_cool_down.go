@@ -64,8 +64,8 @@ func coolDown(in *Input) Verdict {
 
 // sharesLimits reports whether an attempt counts for the subject's cool-down and action limits. A VM shares them with its SQL Servers. Each
 // other service has its own.
-func (in *Input) sharesLimits(p Attempt) bool {
-	return p.VM == in.Subject.VM && (!in.ofService() || p.Instance == in.Subject.Instance)
+func (in *Input) sharesLimits(a Attempt) bool {
+	return a.VM == in.Subject.VM && (!in.ofService() || a.Instance == in.Subject.Instance)
 }
 
 // limited is what the subject's limits belong to.
@@ -78,9 +78,9 @@ func (in *Input) limited() string {
 
 // startsBeside reports whether the action would start a SQL Server that is down, after the restart of another one in the same VM. The
 // two do not disturb each other, and often stop together.
-func (in *Input) startsBeside(p Attempt) bool {
+func (in *Input) startsBeside(a Attempt) bool {
 	return in.class().Server == ServerEnded && in.Rung == remedy.RestartService &&
-		p.Rung == remedy.RestartService && p.Instance != in.Subject.Instance
+		a.Rung == remedy.RestartService && a.Instance != in.Subject.Instance
 }
 
 // coolDownByHand is G14 for an action by hand: only an action that is running, or that may still be carried out, stops it.

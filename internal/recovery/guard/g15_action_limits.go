@@ -36,7 +36,7 @@ func budget(in *Input) Verdict {
 		counts  func(Attempt) bool
 		other   int // restarts by Windows
 	}
-	kind := func(k config.RungKind) func(Attempt) bool { return func(p Attempt) bool { return p.Rung.Acts(k) } }
+	kind := func(k config.RungKind) func(Attempt) bool { return func(a Attempt) bool { return a.Rung.Acts(k) } }
 	limits := []limit{{"actions_per_24h", l.ActionsPer24h, 24 * time.Hour, func(Attempt) bool { return true }, 0}}
 	if in.Rung.Acts(config.OnService) {
 		limits = append(limits, limit{"service_restarts_per_hour", l.ServiceRestartsPerHour, time.Hour, kind(config.OnService), in.byWindows()})
@@ -77,9 +77,9 @@ func budget(in *Input) Verdict {
 }
 
 // begun is when a rung was started. If that is unknown, it counts as started now.
-func (in *Input) begun(p Attempt) time.Time {
-	if p.Started.IsZero() {
+func (in *Input) begun(a Attempt) time.Time {
+	if a.Started.IsZero() {
 		return in.Now
 	}
-	return p.Started
+	return a.Started
 }

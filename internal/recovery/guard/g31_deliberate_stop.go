@@ -242,18 +242,18 @@ type StopEvent struct {
 // Next is what is known after a snapshot. The log takes long to read, so that a snapshot may have no answer. An event counts only
 // if it was read since the incident's opening, and until SQL Server is started: either the snapshot shows that, or the events
 // show more than one change of the service's state since.
-func (w StopEvent) Next(snap *evidence.Snapshot, opened, startsAt time.Time) StopEvent {
-	word := w.Event
+func (s StopEvent) Next(snap *evidence.Snapshot, opened, startsAt time.Time) StopEvent {
+	word := s.Event
 	newest, ok := newestEvent(snap.StopEvents.Value)
-	if ok && snap.StopEvents.Known() && !snap.StopEvents.At.Before(opened) && newest.At.After(w.At) && newest.At.After(w.Past) {
+	if ok && snap.StopEvents.Known() && !snap.StopEvents.At.Before(opened) && newest.At.After(s.At) && newest.At.After(s.Past) {
 		word = newest
 	}
 	if snap.Service.Value.State == wmi.ServiceStartPending || snap.Login.Known() && snap.Login.Value.Up {
-		return StopEvent{Past: cmp.Or(word.At, w.Past)} // it was started
+		return StopEvent{Past: cmp.Or(word.At, s.Past)} // it was started
 	}
-	w = w.searched(snap)
+	s = s.searched(snap)
 	if word.At.IsZero() {
-		return w
+		return s
 	}
 	end, changes := startsAt, 0
 	if snap.Service.Value.State == wmi.ServiceStopped && snap.Events.Known() {
@@ -268,29 +268,29 @@ func (w StopEvent) Next(snap *evidence.Snapshot, opened, startsAt time.Time) Sto
 	}
 	switch {
 	case changes > 1: // it was started since that event, and has stopped again
-		return StopEvent{Past: word.At, Down: w.Down, Read: w.Read}
-	case !word.At.Equal(w.At) && end.Sub(word.At).Abs() > besides:
-		return w
+		return StopEvent{Past: word.At, Down: s.Down, Read: s.Read}
+	case !word.At.Equal(s.At) && end.Sub(word.At).Abs() > besides:
+		return s
 	}
-	w.Event = word
-	return w
+	s.Event = word
+	return s
 }
 
 // searched notes whether SQL Server is down, and whether its log was read since. A search of the log may have begun earlier, for another
 // reading, and says nothing about this stop.
-func (w StopEvent) searched(snap *evidence.Snapshot) StopEvent {
+func (s StopEvent) searched(snap *evidence.Snapshot) StopEvent {
 	if snap.Service.Value.State != wmi.ServiceStopped && !(snap.Process.Known() && snap.Process.Value.ID == 0) {
-		w.Down, w.Read = time.Time{}, false
-		return w
+		s.Down, s.Read = time.Time{}, false
+		return s
 	}
-	if w.Down.IsZero() {
-		if w.Down = snap.Started; w.Down.IsZero() {
-			w.Down = snap.Service.At
+	if s.Down.IsZero() {
+		if s.Down = snap.Started; s.Down.IsZero() {
+			s.Down = snap.Service.At
 		}
 	}
 	answered := snap.StopEvents.Known() || snap.StopEvents.Failure.Ours()
-	w.Read = w.Read || answered && !snap.StopEvents.At.Before(w.Down)
-	return w
+	s.Read = s.Read || answered && !snap.StopEvents.At.Before(s.Down)
+	return s
 }
 
 // byItself checks that a service starts automatically. Its failure does not change that, so that the readiness check asks for

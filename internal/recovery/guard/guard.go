@@ -93,11 +93,11 @@ type Attempt struct {
 }
 
 // whose says who started an attempt by hand; empty if nobody did.
-func (p Attempt) whose() string {
-	if p.ByHand == "" {
+func (a Attempt) whose() string {
+	if a.ByHand == "" {
 		return ""
 	}
-	return ", started by " + p.ByHand + ","
+	return ", started by " + a.ByHand + ","
 }
 
 // Ownership is one entry of a group's owner history, taken from our own samples.

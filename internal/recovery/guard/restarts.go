@@ -30,9 +30,9 @@ func (in *Input) byWindows() (n int) {
 
 // ours reports whether an event is from the time of one of Hypervigil's own restarts of the service, by the guest's clock.
 func (in *Input) ours(e wmi.Event) bool {
-	return slices.ContainsFunc(slices.Concat(in.Attempts, in.OwnAttempts), func(p Attempt) bool {
-		over := !p.Ended.IsZero() && e.At.After(p.Ended.Add(recoveryMargin))
-		return p.VM == in.Subject.VM && p.Instance == in.Subject.Instance && !e.At.Before(p.Started.Add(-recoveryMargin)) && !over
+	return slices.ContainsFunc(slices.Concat(in.Attempts, in.OwnAttempts), func(a Attempt) bool {
+		over := !a.Ended.IsZero() && e.At.After(a.Ended.Add(recoveryMargin))
+		return a.VM == in.Subject.VM && a.Instance == in.Subject.Instance && !e.At.Before(a.Started.Add(-recoveryMargin)) && !over
 	})
 }
 

@@ -226,14 +226,14 @@ func (i *Incident) returnApproval(planned time.Time) {
 
 // inFlight gives the guards the approval under which the action's rung began, what it was needed for, and when a move of the
 // rung ended.
-func (i *Incident) inFlight(in *guard.Input, a *CommandRecord) {
+func (i *Incident) inFlight(in *guard.Input, r *CommandRecord) {
 	in.Proposed = append(in.Proposed, i.proposed()...)
 	for _, b := range i.present() {
 		if b.Command.Method == remedy.MoveGroup && b.State == Verified && b.left() {
 			in.Moved = b.Ended
 		}
 	}
-	if by := i.approval(); by != nil && by.Used.Equal(a.Planned) {
+	if by := i.approval(); by != nil && by.Used.Equal(r.Planned) {
 		in.Approval = by.Approval
 		in.Approval.Used = time.Time{}
 		in.Plan = func() string { return by.Plan }

@@ -35,32 +35,32 @@ func approvable(t *testing.T) (*harness, incident.Incident) {
 }
 
 // approve sends one request and returns its result.
-func (w *harness) approve(id, by, plan string) incident.Approval {
-	w.t.Helper()
-	w.step(incident.Approved{At: incident.At(w.now), ID: "r" + w.now.String(), Incident: id, Plan: plan, By: by})
-	all := incidentOf(w, id).Approvals
+func (h *harness) approve(id, by, plan string) incident.Approval {
+	h.t.Helper()
+	h.step(incident.Approved{At: incident.At(h.now), ID: "r" + h.now.String(), Incident: id, Plan: plan, By: by})
+	all := incidentOf(h, id).Approvals
 	if len(all) == 0 {
-		w.t.Fatal("the request left no trace")
+		h.t.Fatal("the request left no trace")
 	}
 	return all[len(all)-1]
 }
 
 // after lets time pass, and expects the number of commands since the start, and the incident's phase.
-func (w *harness) after(d time.Duration, id string, commands int, phase incident.Phase) incident.Incident {
-	w.t.Helper()
-	w.advance(d)
-	i := incidentOf(w, id)
-	if len(w.commands) != commands || i.Phase != phase {
-		w.t.Fatalf("%s after %v, want %s after %d commands: %s", i.Phase, w.methods(), phase, commands, i.Summary)
+func (h *harness) after(d time.Duration, id string, commands int, phase incident.Phase) incident.Incident {
+	h.t.Helper()
+	h.advance(d)
+	i := incidentOf(h, id)
+	if len(h.commands) != commands || i.Phase != phase {
+		h.t.Fatalf("%s after %v, want %s after %d commands: %s", i.Phase, h.methods(), phase, commands, i.Summary)
 	}
 	return i
 }
 
 // sent lets an approved plan be carried out, and expects the number of commands since the start.
-func (w *harness) sent(commands int) {
-	w.t.Helper()
-	if w.advance(10 * time.Second); len(w.commands) != commands {
-		w.t.Errorf("commands = %v, want the %d that were approved", w.methods(), commands)
+func (h *harness) sent(commands int) {
+	h.t.Helper()
+	if h.advance(10 * time.Second); len(h.commands) != commands {
+		h.t.Errorf("commands = %v, want the %d that were approved", h.methods(), commands)
 	}
 }
 
@@ -102,15 +102,15 @@ func TestApprovalsThatAreRefused(t *testing.T) {
 		want     string
 	}{
 		"not an approver":     {by: "mallory", want: "not_an_approver"},
-		"an approver no more": {before: func(w *harness, _ incident.Incident) { w.Config.Receiver.Approvers = w.Config.Receiver.Approvers[1:] }, by: "ada", want: "not_an_approver"},
+		"an approver no more": {before: func(h *harness, _ incident.Incident) { h.Config.Receiver.Approvers = h.Config.Receiver.Approvers[1:] }, by: "ada", want: "not_an_approver"},
 		"another plan":        {by: "ada", plan: strings.Repeat("0", 64), want: "other_plan"},
 		"part of the plan":    {by: "ada", plan: "a", want: "other_plan"},
-		"late":                {before: func(w *harness, _ incident.Incident) { w.advance(11 * time.Minute) }, by: "ada", want: "late"},
-		"twice":               {before: func(w *harness, i incident.Incident) { w.approve(i.ID, "bob", i.Offer.Plan) }, by: "ada", want: "twice"},
-		"after it is over": {before: func(w *harness, i incident.Incident) {
-			w.serve("SQL01")
-			w.alert("SQL01", false)
-			w.advance(4 * time.Minute)
+		"late":                {before: func(h *harness, _ incident.Incident) { h.advance(11 * time.Minute) }, by: "ada", want: "late"},
+		"twice":               {before: func(h *harness, i incident.Incident) { h.approve(i.ID, "bob", i.Offer.Plan) }, by: "ada", want: "twice"},
+		"after it is over": {before: func(h *harness, i incident.Incident) {
+			h.serve("SQL01")
+			h.alert("SQL01", false)
+			h.advance(4 * time.Minute)
 		}, by: "ada", want: "nothing_offered"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -237,8 +237,8 @@ func TestAnApproverWhoIsTakenOffTheListHasApprovedNothing(t *testing.T) {
 func TestAnApprovalEndsWhileItsPlanWaits(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(*harness){
-		"its time":     func(w *harness) { w.advance(20 * time.Second) },
-		"its approver": func(w *harness) { w.Config.Receiver.Approvers = w.Config.Receiver.Approvers[1:] },
+		"its time":     func(h *harness) { h.advance(20 * time.Second) },
+		"its approver": func(h *harness) { h.Config.Receiver.Approvers = h.Config.Receiver.Approvers[1:] },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

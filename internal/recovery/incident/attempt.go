@@ -141,14 +141,14 @@ func (st *stepper) escalate(i *Incident, why string) {
 
 // begun reports whether a command of the incident was sent, or may have been.
 func (i *Incident) begun() bool {
-	return slices.ContainsFunc(i.Commands, func(a CommandRecord) bool { return a.mayHaveLeft() && !a.Follower })
+	return slices.ContainsFunc(i.Commands, func(r CommandRecord) bool { return r.mayHaveLeft() && !r.Follower })
 }
 
 // spent reports whether a command may have been sent. A plan that was cut off does not count: it is decided again.
 func (i *Incident) spent() bool {
-	return slices.ContainsFunc(i.Commands, func(a CommandRecord) bool {
-		cutOff := func(b CommandRecord) bool { return cutsOff(b.Cause) && b.Planned.Equal(a.Planned) }
-		return a.mayHaveLeft() && !a.Follower && !slices.ContainsFunc(i.Commands, cutOff)
+	return slices.ContainsFunc(i.Commands, func(r CommandRecord) bool {
+		cutOff := func(b CommandRecord) bool { return cutsOff(b.Cause) && b.Planned.Equal(r.Planned) }
+		return r.mayHaveLeft() && !r.Follower && !slices.ContainsFunc(i.Commands, cutOff)
 	})
 }
 
@@ -164,19 +164,19 @@ func (i *Incident) present() []CommandRecord {
 		return nil
 	}
 	newest := i.Commands[len(i.Commands)-1].Planned
-	first := slices.IndexFunc(i.Commands, func(a CommandRecord) bool { return a.Planned.Equal(newest) })
+	first := slices.IndexFunc(i.Commands, func(r CommandRecord) bool { return r.Planned.Equal(newest) })
 	return i.Commands[first:]
 }
 
 // mayHaveLeft reports whether the command was sent, or may have been: it was passed on, and it is not certain that it was
 // never sent.
-func (a CommandRecord) mayHaveLeft() bool {
-	return !a.Issued.IsZero() && (a.Result == nil || a.Result.Sent)
+func (r CommandRecord) mayHaveLeft() bool {
+	return !r.Issued.IsZero() && (r.Result == nil || r.Result.Sent)
 }
 
 // lost reports whether the result of the command is unknown: it may have been sent, no answer came, and no effect showed.
-func (a CommandRecord) lost() bool {
-	return a.State == Failed && a.mayHaveLeft() && (a.Result == nil || a.Result.Unknown && !a.generic())
+func (r CommandRecord) lost() bool {
+	return r.State == Failed && r.mayHaveLeft() && (r.Result == nil || r.Result.Unknown && !r.generic())
 }
 
 // dropPlanned gives up all planned commands but those with these indexes.
@@ -237,11 +237,11 @@ func (i *Incident) stopped() []string {
 
 // cameSecond reports whether Windows did not pass on the stop of the incident's own service, other than SQL Server, because of its state.
 // If it is stopped now, somebody else did that.
-func (a CommandRecord) cameSecond() bool {
-	if c := a.Command; !c.OfService || c.Service != c.Instance || a.Result == nil || !a.Result.Answered {
+func (r CommandRecord) cameSecond() bool {
+	if c := r.Command; !c.OfService || c.Service != c.Instance || r.Result == nil || !r.Result.Answered {
 		return false
 	}
-	code := wmi.ServiceCode(a.Result.Code)
+	code := wmi.ServiceCode(r.Result.Code)
 	return code == wmi.ServiceCannotAccept || code == wmi.ServiceNotActive
 }
 
@@ -277,40 +277,40 @@ func (i *Incident) terminated() (remedy.Command, bool) {
 // leftDown reports whether the present rung may have terminated SQL Server, and could not even send its start.
 func (st *stepper) leftDown(i *Incident) bool {
 	kill, ok := i.terminated()
-	return ok && slices.ContainsFunc(i.present(), func(a CommandRecord) bool {
-		return a.Command.Service == st.serviceOf(i, kill) && a.State == Failed && !a.mayHaveLeft()
+	return ok && slices.ContainsFunc(i.present(), func(r CommandRecord) bool {
+		return r.Command.Service == st.serviceOf(i, kill) && r.State == Failed && !r.mayHaveLeft()
 	})
 }
 
 // fail ends the rung. What it stopped is started first, the rest of the plan is dropped, and then the VM is latched until an
 // operator acknowledges the failure. A dependent service that did not stop is no failure, and neither is a rung that never began, or
 // a listed service that did not start after its SQL Server.
-func (st *stepper) fail(i *Incident, a *CommandRecord, cause remedy.Cause, why string) {
-	if !a.mayHaveLeft() && len(i.triesBefore(a)) > 0 { // the last start that was sent has only lacked a domain controller
+func (st *stepper) fail(i *Incident, r *CommandRecord, cause remedy.Cause, why string) {
+	if !r.mayHaveLeft() && len(i.triesBefore(r)) > 0 { // the last start that was sent has only lacked a domain controller
 		cause = remedy.NoDomain
 	}
-	if a.Command.Method == remedy.StopService && a.mayHaveLeft() && a.Command.Service != st.serviceOf(i, a.Command) {
-		st.skipDependent(i, a, cause, why)
+	if r.Command.Method == remedy.StopService && r.mayHaveLeft() && r.Command.Service != st.serviceOf(i, r.Command) {
+		st.skipDependent(i, r, cause, why)
 		return
 	}
-	if a.Follower || a.Command.Method == remedy.StartService && i.underway() && st.listed(i, a.Command.Service) {
-		st.skipDependent(i, a, cause, why)
+	if r.Follower || r.Command.Method == remedy.StartService && i.underway() && st.listed(i, r.Command.Service) {
+		st.skipDependent(i, r, cause, why)
 		return
 	}
 	if !i.underway() && cause != restarted {
-		st.unstarted(i, a, why)
+		st.unstarted(i, r, why)
 		return
 	}
-	a.State, a.Cause, a.Why, a.Ended = Failed, cause, why, st.now
-	st.timeline(i, "failed", a.Command.Describe()+": "+why)
+	r.State, r.Cause, r.Why, r.Ended = Failed, cause, why, st.now
+	st.timeline(i, "failed", r.Command.Describe()+": "+why)
 	if i.Failed == "" {
 		how := "failed"
 		if cause == vmMoved || cause == workBegan {
 			how = "was interrupted"
 		}
-		i.Failed, i.FailedCause = fmt.Sprintf("%s %s: %s", a.Rung, how, why), cause
+		i.Failed, i.FailedCause = fmt.Sprintf("%s %s: %s", r.Rung, how, why), cause
 	}
-	back := st.undoable(i, a)
+	back := st.undoable(i, r)
 	i.dropPlanned(st.now, "an earlier command of the action failed", back...)
 	if len(back) > 0 {
 		i.Next = st.now
@@ -327,9 +327,9 @@ func (st *stepper) fail(i *Incident, a *CommandRecord, cause remedy.Cause, why s
 // skipDependent skips a dependent service that did not stop, or that cannot be started because it is still stopping. SQL Server
 // recovers without it: its process can be terminated whatever depends on it, and SQL Server Agent may be waiting for the very
 // server that hangs. bringBack reports what is still stopped at the end.
-func (st *stepper) skipDependent(i *Incident, a *CommandRecord, cause remedy.Cause, why string) {
-	a.State, a.Cause, a.Why, a.Ended = Failed, cause, why, st.now
-	st.timeline(i, "gone on without", a.Command.Describe()+": "+why)
+func (st *stepper) skipDependent(i *Incident, r *CommandRecord, cause remedy.Cause, why string) {
+	r.State, r.Cause, r.Why, r.Ended = Failed, cause, why, st.now
+	st.timeline(i, "gone on without", r.Command.Describe()+": "+why)
 	st.proceed(i)
 }
 

@@ -16,11 +16,11 @@ import (
 )
 
 // audited is the audit record in the ledger.
-func (w *harness) audited() *bytes.Buffer {
+func (h *harness) audited() *bytes.Buffer {
 	var b bytes.Buffer
-	for _, key := range slices.Sorted(maps.Keys(w.records)) {
+	for _, key := range slices.Sorted(maps.Keys(h.records)) {
 		if strings.HasPrefix(key, "audit/") {
-			b.Write(w.records[key])
+			b.Write(h.records[key])
 			b.WriteByte('\n')
 		}
 	}
@@ -114,8 +114,8 @@ func TestTheRecordStaysWithinItsBound(t *testing.T) {
 func TestClosedIncidentsStayWithinTheirBounds(t *testing.T) {
 	t.Parallel()
 	for name, limit := range map[string]func(*harness){
-		"count": func(w *harness) { w.Config.Receiver.Retention.ClosedCount = 2 },
-		"bytes": func(w *harness) { w.Config.Receiver.Retention.ClosedBytes = 40 << 10 },
+		"count": func(h *harness) { h.Config.Receiver.Retention.ClosedCount = 2 },
+		"bytes": func(h *harness) { h.Config.Receiver.Retention.ClosedBytes = 40 << 10 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

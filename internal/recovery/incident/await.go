@@ -87,63 +87,63 @@ func (st *stepper) await(i *Incident, snap *evidence.Snapshot) {
 
 // doubts counts the readings in a row that show a failure which may pass, and reports whether they are too few to believe it. A reading
 // that failed counts neither for nor against it.
-func (a *CommandRecord) doubts(e remedy.Effect, read time.Time) bool {
+func (r *CommandRecord) doubts(e remedy.Effect, read time.Time) bool {
 	switch {
 	case e.Passing:
-		a.Agreed++
-		a.Doubted = cmp.Or(a.Doubted, read)
-		return a.Agreed < failureReads || read.Sub(a.Doubted) < failureSpan
+		r.Agreed++
+		r.Doubted = cmp.Or(r.Doubted, read)
+		return r.Agreed < failureReads || read.Sub(r.Doubted) < failureSpan
 	case !e.Unreadable:
-		a.Agreed, a.Doubted = 0, time.Time{}
+		r.Agreed, r.Doubted = 0, time.Time{}
 	}
 	return false
 }
 
 // effect waits for the effect of a command that was answered. read is when the reading began.
-func (st *stepper) effect(i *Incident, a *CommandRecord, e remedy.Effect, read time.Time) {
-	i.Next = st.backoff(a.Issued, awaitEvery, awaitSeldom)
-	over := st.over(i, a, e, read)
+func (st *stepper) effect(i *Incident, r *CommandRecord, e remedy.Effect, read time.Time) {
+	i.Next = st.backoff(r.Issued, awaitEvery, awaitSeldom)
+	over := st.over(i, r, e, read)
 	switch {
-	case a.doubts(e, read):
+	case r.doubts(e, read):
 	case e.Done:
-		a.State, a.Ended = Verified, st.now
+		r.State, r.Ended = Verified, st.now
 		st.timeline(i, "verified", e.Detail)
-		if a.Command.Method == remedy.MoveGroup {
-			st.overtaken(i, a)
+		if r.Command.Method == remedy.MoveGroup {
+			st.overtaken(i, r)
 		}
 		st.proceed(i)
 	case e.Failed:
-		st.startFailed(i, a, e.Cause, e.Detail)
-		i.noteLogon(a, e.NoLogon)
+		st.startFailed(i, r, e.Cause, e.Detail)
+		i.noteLogon(r, e.NoLogon)
 	case e.Recovering:
 		if lasted := st.lasted(&i.StalledSince); lasted > stallLimit && !st.progresses(i, lasted, stallLimit) {
 			i.tookLong()
-			st.fail(i, a, remedy.Permanent, i.What()+" has been starting or recovering for "+display.Duration(stallLimit)+": "+e.Detail)
+			st.fail(i, r, remedy.Permanent, i.What()+" has been starting or recovering for "+display.Duration(stallLimit)+": "+e.Detail)
 			return
 		}
 		i.Summary = i.What() + " is starting or recovering, so Hypervigil waits: " + e.Detail
-	case over && e.Pending && a.Cancelled.IsZero() && st.cancel(i, a):
+	case over && e.Pending && r.Cancelled.IsZero() && st.cancel(i, r):
 	case over && st.now.Sub(i.RecoveredAt) <= progressLimit: // nothing harder may follow, because it still works
 		i.tookLong()
-		st.fail(i, a, remedy.Permanent, "it has made progress for "+display.Duration(longestWork)+", but is not complete: "+e.Detail)
+		st.fail(i, r, remedy.Permanent, "it has made progress for "+display.Duration(longestWork)+", but is not complete: "+e.Detail)
 	case over && e.Unreadable: // no evidence against anything (G24)
 		cause := remedy.Transient
-		if a.Command.Method == remedy.StartService && a.Result != nil && a.Result.Answered {
+		if r.Command.Method == remedy.StartService && r.Result != nil && r.Result.Answered {
 			cause = remedy.Unread
 		}
 		i.tookLong()
-		st.startFailed(i, a, cause, fmt.Sprintf("cannot read the result for %s: %s", display.Duration(a.Command.Limit()), e.Detail))
+		st.startFailed(i, r, cause, fmt.Sprintf("cannot read the result for %s: %s", display.Duration(r.Command.Limit()), e.Detail))
 	case over:
 		i.tookLong()
-		st.startFailed(i, a, cmp.Or(e.Cause, remedy.GuestBound), fmt.Sprintf("no effect within %s: %s", display.Duration(a.Command.Limit()), e.Detail))
+		st.startFailed(i, r, cmp.Or(e.Cause, remedy.GuestBound), fmt.Sprintf("no effect within %s: %s", display.Duration(r.Command.Limit()), e.Detail))
 	}
 }
 
 // overtaken looks for a third node that got the group after our move was planned. WS-Management has no compare-and-move, so
 // that somebody may have moved it between our reading and our call (G9). This is only reported.
-func (st *stepper) overtaken(i *Incident, a *CommandRecord) {
+func (st *stepper) overtaken(i *Incident, r *CommandRecord) {
 	for _, o := range st.owners(i) {
-		if o.Since.After(a.Planned) && o.Node != a.Command.From && o.Node != a.Command.To {
+		if o.Since.After(r.Planned) && o.Node != r.Command.From && o.Node != r.Command.To {
 			st.timeline(i, "raced", "somebody else moved the clustered role to "+o.Node+" at the same time, so that it moved twice")
 			return
 		}
@@ -162,67 +162,67 @@ func (i *Incident) observed() *CommandRecord {
 
 // reconcile looks up the result of a command whose answer was lost. It is never sent again: either its effect shows, or it
 // has failed (G25, G27).
-func (st *stepper) reconcile(i *Incident, a *CommandRecord, e remedy.Effect) {
-	if st.mutantSends("G25", i, a) {
+func (st *stepper) reconcile(i *Incident, r *CommandRecord, e remedy.Effect) {
+	if st.mutantSends("G25", i, r) {
 		return
 	}
 	i.Next = st.now.Add(reconcileEvery)
 	switch {
 	case e.Done || e.Recovering || e.Shown:
-		a.State, a.Agreed = Observed, 0
+		r.State, r.Agreed = Observed, 0
 		st.timeline(i, "observed", "the command took effect: "+e.Detail)
 		i.Next = st.now
 	case e.Unreadable, e.Pending:
-		a.Agreed = 0
+		r.Agreed = 0
 		limit := reconcileLimit
-		if a.Command.Method == remedy.StopService {
-			limit = a.Command.Limit() // nothing depends on its result
+		if r.Command.Method == remedy.StopService {
+			limit = r.Command.Limit() // nothing depends on its result
 		}
-		if waited := st.now.Sub(a.Issued); waited > limit && !st.progresses(i, waited, progressLimit) {
+		if waited := st.now.Sub(r.Issued); waited > limit && !st.progresses(i, waited, progressLimit) {
 			i.tookLong()
-			st.fail(i, a, remedy.Transient, "the result is still unknown after "+display.Duration(limit)+": "+e.Detail)
+			st.fail(i, r, remedy.Transient, "the result is still unknown after "+display.Duration(limit)+": "+e.Detail)
 		}
-	case st.now.Sub(a.Issued) > a.Command.Limit() && st.progresses(i, st.now.Sub(a.Issued), progressLimit):
-		a.Agreed = 0
+	case st.now.Sub(r.Issued) > r.Command.Limit() && st.progresses(i, st.now.Sub(r.Issued), progressLimit):
+		r.Agreed = 0
 	default:
-		spec, _ := a.Command.Method.Spec()
-		if a.Command.Method == remedy.StopService && a.Command.Service == st.serviceOf(i, a.Command) {
+		spec, _ := r.Command.Method.Spec()
+		if r.Command.Method == remedy.StopService && r.Command.Service == st.serviceOf(i, r.Command) {
 			spec.Settle = remedy.ServiceTimeout // a service that hangs may accept its stop late, and then has to be started
 		}
-		if a.Agreed++; a.Agreed >= reconcileReads && st.now.Sub(a.Issued) >= spec.Settle {
+		if r.Agreed++; r.Agreed >= reconcileReads && st.now.Sub(r.Issued) >= spec.Settle {
 			why := "its answer was lost"
-			if a.generic() {
+			if r.generic() {
 				why = "the cluster refused it without a reason (see Get-ClusterLog)"
 			}
-			why = fmt.Sprintf("%s, and %d readings show no effect: %s", why, a.Agreed, e.Detail)
-			if e.NoLogon || len(i.triesBefore(a)) > 0 { // a failed logon has no effect either, and only the log shows it
-				st.startFailed(i, a, remedy.Transient, why)
-				i.noteLogon(a, true)
+			why = fmt.Sprintf("%s, and %d readings show no effect: %s", why, r.Agreed, e.Detail)
+			if e.NoLogon || len(i.triesBefore(r)) > 0 { // a failed logon has no effect either, and only the log shows it
+				st.startFailed(i, r, remedy.Transient, why)
+				i.noteLogon(r, true)
 				return
 			}
-			st.fail(i, a, remedy.Transient, why)
+			st.fail(i, r, remedy.Transient, why)
 		}
 	}
 }
 
 // generic reports whether the cluster answered the command with an error that has no code. That is an answer: the call has ended, and the
 // state of the group shows whether it was accepted.
-func (a CommandRecord) generic() bool { return a.Result != nil && a.Result.Generic }
+func (r CommandRecord) generic() bool { return r.Result != nil && r.Result.Generic }
 
 // startFailed is the end of a command that was carried out without its intended effect. If a service did not start, the guest's
 // event logs are read for the reason before the rung fails: an expired password must not look like a faulty guest (G24).
-func (st *stepper) startFailed(i *Incident, a *CommandRecord, cause remedy.Cause, why string) {
-	if a.Command.Method != remedy.StartService {
-		st.fail(i, a, cause, why)
+func (st *stepper) startFailed(i *Incident, r *CommandRecord, cause remedy.Cause, why string) {
+	if r.Command.Method != remedy.StartService {
+		st.fail(i, r, cause, why)
 		return
 	}
-	if cause == remedy.GuestBound && a.Command.Service != st.serviceOf(i, a.Command) {
+	if cause == remedy.GuestBound && r.Command.Service != st.serviceOf(i, r.Command) {
 		cause = remedy.Transient // a service that depends on a running SQL Server is no evidence against the guest
 	}
-	a.State, a.Failing = Observed, &Failing{Cause: cause, Why: why}
-	i.noteLogon(a, remedy.NoLogon(a.Command, a.Result))
+	r.State, r.Failing = Observed, &Failing{Cause: cause, Why: why}
+	i.noteLogon(r, remedy.NoLogon(r.Command, r.Result))
 	i.Next = st.now
-	st.timeline(i, "not started", a.Command.Describe()+": "+why+"; reading the guest's event logs for the reason")
+	st.timeline(i, "not started", r.Command.Describe()+": "+why+"; reading the guest's event logs for the reason")
 }
 
 // How often the logs are searched for the reason of a failed start, if the next step depends on it, and how long between two searches.
@@ -232,23 +232,23 @@ const (
 )
 
 // explained ends a start that failed, with the reason from the guest's event logs.
-func (st *stepper) explained(i *Incident, a *CommandRecord, snap *evidence.Snapshot) {
-	failing, log := *a.Failing, snap.StartErrors
-	logon := remedy.LogonOf(log.Value, i.lastLogged(a))
+func (st *stepper) explained(i *Incident, r *CommandRecord, snap *evidence.Snapshot) {
+	failing, log := *r.Failing, snap.StartErrors
+	logon := remedy.LogonOf(log.Value, i.lastLogged(r))
 	failing.Searches++
 	if failing.searchesAgain(log, logon) {
-		a.Failing = &failing
+		r.Failing = &failing
 		i.Next = st.now.Add(searchPause)
-		st.setPhase(i, i.Phase, a.Command.Service+" did not start. Hypervigil waits for the reason in the guest's event log")
+		st.setPhase(i, i.Phase, r.Command.Service+" did not start. Hypervigil waits for the reason in the guest's event log")
 		return
 	}
-	cause, why := remedy.NotStarted(a.Command, failing.Cause, failing.Why, log)
-	a.Failing = nil
+	cause, why := remedy.NotStarted(r.Command, failing.Cause, failing.Why, log)
+	r.Failing = nil
 	if failing.Logon {
-		st.logonFailed(i, a, logon, why)
+		st.logonFailed(i, r, logon, why)
 		return
 	}
-	st.fail(i, a, cause, why)
+	st.fail(i, r, cause, why)
 }
 
 // searchesAgain reports whether the next step depends on a reason that may still come. Without its reason, a failed logon is not tried
@@ -287,37 +287,37 @@ const (
 // over reports whether the wait for an action's effect has been long enough. One that makes progress may continue. For a move, time counts
 // from its turn in the queue. Other VMs of the cluster do not wait for one that takes long (G16). Only a reading that began after the limit
 // counts, because the answer of a slow Windows shows the past.
-func (st *stepper) over(i *Incident, a *CommandRecord, e remedy.Effect, read time.Time) bool {
-	if e.Percent > a.Percent { // 0 may also be a failed reading
-		a.Percent, a.Progressed = e.Percent, st.now
+func (st *stepper) over(i *Incident, r *CommandRecord, e remedy.Effect, read time.Time) bool {
+	if e.Percent > r.Percent { // 0 may also be a failed reading
+		r.Percent, r.Progressed = e.Percent, st.now
 	}
 	if e.Queued {
-		a.Queued = st.now
+		r.Queued = st.now
 	}
-	waited := min(st.now.Sub(a.Issued), st.now.Sub(a.Queued))
-	if a.Command.Method == remedy.MoveGroup {
+	waited := min(st.now.Sub(r.Issued), st.now.Sub(r.Queued))
+	if r.Command.Method == remedy.MoveGroup {
 		i.recovers(e.Queued || waited > remedy.MoveTimeout)
 		waited = min(waited, st.now.Sub(st.s.Started)) // its turn may have come while the receiver was down
 	}
 	if e.Queued {
-		return st.now.Sub(a.Issued) > queueLimit
+		return st.now.Sub(r.Issued) > queueLimit
 	}
-	return waited-st.now.Sub(read) > a.Command.Limit() && st.now.Sub(a.Progressed) > progressLimit && !st.progresses(i, waited, progressLimit)
+	return waited-st.now.Sub(read) > r.Command.Limit() && st.now.Sub(r.Progressed) > progressLimit && !st.progresses(i, waited, progressLimit)
 }
 
 // cancel plans the command that cancels an action which takes too long. The result of the action is read when the cluster no
 // longer works on the group, because a move may end before it is cancelled, and then counts (G25). It returns false if the
 // action cannot be cancelled, or if the cluster never answered it: the operation may then be an administrator's.
-func (st *stepper) cancel(i *Incident, a *CommandRecord) bool {
-	cmd, ok := remedy.Cancelling(a.Command)
-	if !ok || a.Result == nil || !a.Result.Answered && !a.generic() || i.TakenOver != nil {
+func (st *stepper) cancel(i *Incident, r *CommandRecord) bool {
+	cmd, ok := remedy.Cancelling(r.Command)
+	if !ok || r.Result == nil || !r.Result.Answered && !r.generic() || i.TakenOver != nil {
 		return false
 	}
-	a.Cancelled = st.now
-	st.timeline(i, "cancel", fmt.Sprintf("no effect within %s, so it is cancelled: %s", display.Duration(st.now.Sub(a.Issued)), cmd.Cmdlet))
-	n := slices.IndexFunc(i.Commands, func(b CommandRecord) bool { return b.Number == a.Number })
+	r.Cancelled = st.now
+	st.timeline(i, "cancel", fmt.Sprintf("no effect within %s, so it is cancelled: %s", display.Duration(st.now.Sub(r.Issued)), cmd.Cmdlet))
+	n := slices.IndexFunc(i.Commands, func(b CommandRecord) bool { return b.Number == r.Number })
 	i.Commands = slices.Insert(slices.Clone(i.Commands), n+1, CommandRecord{
-		Number: len(i.Commands) + 1, Rung: a.Rung, Command: cmd, State: Planned, Epoch: st.s.Epoch, Owner: a.Owner, By: a.By, Planned: a.Planned,
+		Number: len(i.Commands) + 1, Rung: r.Rung, Command: cmd, State: Planned, Epoch: st.s.Epoch, Owner: r.Owner, By: r.By, Planned: r.Planned,
 	})
 	i.Next = st.now
 	return true

@@ -31,19 +31,19 @@ func starvedHarness(t *testing.T, quirks ...model.Quirk) *harness {
 }
 
 // relieve lets minutes pass. The alert about SQL01 ends when it has left the overloaded host.
-func (w *harness) relieve(minutes int) incident.Incident {
-	w.t.Helper()
+func (h *harness) relieve(minutes int) incident.Incident {
+	h.t.Helper()
 	for range minutes {
-		w.advance(time.Minute)
-		w.alert("SQL01", w.Model.UsedUp(w.vms["SQL01"].Owner))
+		h.advance(time.Minute)
+		h.alert("SQL01", h.Model.UsedUp(h.vms["SQL01"].Owner))
 	}
-	return w.only("SQL01", evidence.Resource)
+	return h.only("SQL01", evidence.Resource)
 }
 
 // showGroups changes the pending groups in some readings, which are counted from the first with such a group.
-func (w *harness) showGroups(from, to int, change func(*wmi.Group)) {
+func (h *harness) showGroups(from, to int, change func(*wmi.Group)) {
 	seen := 0
-	w.edit = func(_ evidence.Query, r *evidence.Snapshot) {
+	h.edit = func(_ evidence.Query, r *evidence.Snapshot) {
 		if g, _, _ := r.Group(group("SQL01")); g.State != wmi.GroupPending {
 			return
 		}

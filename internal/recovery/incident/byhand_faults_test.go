@@ -15,8 +15,8 @@ import (
 )
 
 // takeOver lets an operator take over an incident.
-func (w *harness) takeOver(id, by string) {
-	w.step(incident.TakenOver{At: incident.At(w.now), ID: by, Incident: id, By: by, Reason: "I look at the dump"})
+func (h *harness) takeOver(id, by string) {
+	h.step(incident.TakenOver{At: incident.At(h.now), ID: by, Incident: id, By: by, Reason: "I look at the dump"})
 }
 
 // TestATakeoverEndsWhenSQLServerIsHealthy, so that the next fault is recovered again.
@@ -199,11 +199,11 @@ func TestActionsByHandAreCheckedDuringAnIncident(t *testing.T) {
 // TestAnActionThatSentNothingIsNotReportedAsDone, whether a colleague took it over or did the same a moment before.
 func TestAnActionThatSentNothingIsNotReportedAsDone(t *testing.T) {
 	t.Parallel()
-	for name, meanwhile := range map[string]func(w *harness, id string){
-		"taken over": func(w *harness, id string) { w.takeOver(id, "bob") },
-		"done": func(w *harness, _ string) {
-			w.serve("SQL01")
-			w.atOnce(func() { w.Model.StartService(w.vms["SQL01"].VM, w.vms["SQL01"].agent) })
+	for name, meanwhile := range map[string]func(h *harness, id string){
+		"taken over": func(h *harness, id string) { h.takeOver(id, "bob") },
+		"done": func(h *harness, _ string) {
+			h.serve("SQL01")
+			h.atOnce(func() { h.Model.StartService(h.vms["SQL01"].VM, h.vms["SQL01"].agent) })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -28,24 +28,24 @@ func handHarness(t *testing.T, policy string) *harness {
 }
 
 // request asks for an action on SQL01 and returns its incident, or why it was declined.
-func (w *harness) request(by string, rung remedy.Rung, to string, confirmed ...string) (i incident.Incident, why string) {
-	w.t.Helper()
+func (h *harness) request(by string, rung remedy.Rung, to string, confirmed ...string) (i incident.Incident, why string) {
+	h.t.Helper()
 	e := incident.Requested{
-		At: incident.At(w.now), ID: by + w.now.String(), VM: evidence.VM{Cluster: clusterName, Name: "SQL01"}, Rung: rung, To: to, By: by,
+		At: incident.At(h.now), ID: by + h.now.String(), VM: evidence.VM{Cluster: clusterName, Name: "SQL01"}, Rung: rung, To: to, By: by,
 		Reason: "patches", Confirmed: confirmed,
 	}
-	w.step(e)
-	for i := range w.state.Incidents.All() {
+	h.step(e)
+	for i := range h.state.Incidents.All() {
 		if i.ByHand != nil && i.ByHand.ID == e.ID {
 			return i, ""
 		}
 	}
-	for _, d := range w.state.Declined {
+	for _, d := range h.state.Declined {
 		if d.ID == e.ID {
 			return incident.Incident{}, d.Why
 		}
 	}
-	w.t.Fatal("the request has neither an incident nor a reason")
+	h.t.Fatal("the request has neither an incident nor a reason")
 	return i, ""
 }
 
@@ -149,11 +149,11 @@ func TestWhatNobodyOverridesByHand(t *testing.T) {
 	}{
 		"observe":                {"      mode: observe\n", nil, remedy.RestartService, "", "G22)"},
 		"the present node":       {actPolicy, nil, remedy.LiveMigrate, "HV1", "G20)"},
-		"a paused node":          {actPolicy, func(w *harness) { w.Model.Node("HV2").State = wmi.NodePaused }, remedy.LiveMigrate, "HV2", "G19)"},
-		"a move of the cluster":  {actPolicy, func(w *harness) { w.vms["SQL01"].GroupState = wmi.GroupPending }, remedy.RestartService, "", "G19)"},
-		"the never-touch list":   {actPolicy, func(w *harness) { w.Self["SQL01"] = evidence.Self{Shares: []string{"this receiver"}} }, remedy.ResetVM, "", "G18)"},
-		"a SQL Server's dump":    {actPolicy, func(w *harness) { w.vms["SQL01"].At.Dump = w.now }, remedy.ResetVM, "", "G35)"},
-		"a backup":               {actPolicy, func(w *harness) { w.vms["SQL01"].sql.Backup = true; w.advance(time.Minute) }, remedy.ResetVM, "", "backup/MSSQLSERVER"},
+		"a paused node":          {actPolicy, func(h *harness) { h.Model.Node("HV2").State = wmi.NodePaused }, remedy.LiveMigrate, "HV2", "G19)"},
+		"a move of the cluster":  {actPolicy, func(h *harness) { h.vms["SQL01"].GroupState = wmi.GroupPending }, remedy.RestartService, "", "G19)"},
+		"the never-touch list":   {actPolicy, func(h *harness) { h.Self["SQL01"] = evidence.Self{Shares: []string{"this receiver"}} }, remedy.ResetVM, "", "G18)"},
+		"a SQL Server's dump":    {actPolicy, func(h *harness) { h.vms["SQL01"].At.Dump = h.now }, remedy.ResetVM, "", "G35)"},
+		"a backup":               {actPolicy, func(h *harness) { h.vms["SQL01"].sql.Backup = true; h.advance(time.Minute) }, remedy.ResetVM, "", "backup/MSSQLSERVER"},
 		"a destination too many": {actPolicy, nil, remedy.ResetVM, "HV2", "has no destination"},
 		"an unknown action":      {actPolicy, nil, remedy.WhitePaper, "", "use one of live_migrate"},
 	} {

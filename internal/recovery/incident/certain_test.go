@@ -14,15 +14,15 @@ import (
 func TestAFailedReadingHidesNoCertainWait(t *testing.T) {
 	t.Parallel()
 	for name, hold := range map[string]func(*harness){
-		"a pause": func(w *harness) {
-			w.step(incident.PauseSet{At: incident.At(w.now), Pause: guard.Pause{ID: "p", Owner: "ada", Reason: "work", Expires: w.now.Add(time.Hour)}})
+		"a pause": func(h *harness) {
+			h.step(incident.PauseSet{At: incident.At(h.now), Pause: guard.Pause{ID: "p", Owner: "ada", Reason: "work", Expires: h.now.Add(time.Hour)}})
 		},
-		"a cool-down": func(w *harness) {
-			w.kill("SQL01")
-			w.fire("SQL01", evidence.Service)
-			w.advance(10 * time.Second)
-			w.alert("SQL01", false)
-			w.advance(5 * time.Minute)
+		"a cool-down": func(h *harness) {
+			h.kill("SQL01")
+			h.fire("SQL01", evidence.Service)
+			h.advance(10 * time.Second)
+			h.alert("SQL01", false)
+			h.advance(5 * time.Minute)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

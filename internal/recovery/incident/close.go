@@ -112,8 +112,8 @@ func (st *stepper) besides(i *Incident, related func(i, o *Incident) bool) (*Inc
 
 // helpedBy reports whether another incident sent commands during this one.
 func (i *Incident) helpedBy(o *Incident) bool {
-	return slices.ContainsFunc(o.Commands, func(a CommandRecord) bool {
-		return a.left() && a.Issued.After(i.OpenedAt) && a.Issued.Before(i.HealthyAt)
+	return slices.ContainsFunc(o.Commands, func(r CommandRecord) bool {
+		return r.left() && r.Issued.After(i.OpenedAt) && r.Issued.Before(i.HealthyAt)
 	})
 }
 
@@ -121,9 +121,9 @@ func (i *Incident) helpedBy(o *Incident) bool {
 func (i *Incident) interruptedBy(o *Incident) bool {
 	began, down := i.Alert.StartsAt, i.class().Server == guard.ServerEnded && !i.Fault.OfService()
 	return down && (o.HealthyAt.IsZero() && !o.Closed() || began.Before(o.HealthyAt)) &&
-		slices.ContainsFunc(o.Commands, func(a CommandRecord) bool {
-			ends := a.Command.Boots() || a.Command.Method == remedy.TerminateProcess && a.Command.Instance == i.Instance
-			return ends && a.left() && a.Issued.Before(began) && began.Sub(a.Issued) < progressLimit
+		slices.ContainsFunc(o.Commands, func(r CommandRecord) bool {
+			ends := r.Command.Boots() || r.Command.Method == remedy.TerminateProcess && r.Command.Instance == i.Instance
+			return ends && r.left() && r.Issued.Before(began) && began.Sub(r.Issued) < progressLimit
 		})
 }
 
@@ -140,11 +140,11 @@ func sent(i *Incident) string {
 
 // left reports whether the command was sent: its result says so or, if the receiver stopped before there was one, its effect
 // shows.
-func (a CommandRecord) left() bool {
-	if a.Result != nil {
-		return a.Result.Sent
+func (r CommandRecord) left() bool {
+	if r.Result != nil {
+		return r.Result.Sent
 	}
-	return !a.Issued.IsZero() && (a.State == Verified || a.State == Observed)
+	return !r.Issued.IsZero() && (r.State == Verified || r.State == Observed)
 }
 
 // healer finds out who recovered SQL Server.
@@ -169,9 +169,9 @@ func (st *stepper) healer(i *Incident) Healer {
 // startedForAnother reports whether another incident started the service of this one, as the restart of SQL Server does with Agent.
 func (st *stepper) startedForAnother(i *Incident) bool {
 	_, ok := st.besides(i, func(i, o *Incident) bool {
-		return slices.ContainsFunc(o.Commands, func(a CommandRecord) bool {
-			starts := a.Command.Method == remedy.StartService && strings.EqualFold(a.Command.Service, i.otherService())
-			return starts && a.left() && a.Issued.After(i.Alert.StartsAt)
+		return slices.ContainsFunc(o.Commands, func(r CommandRecord) bool {
+			starts := r.Command.Method == remedy.StartService && strings.EqualFold(r.Command.Service, i.otherService())
+			return starts && r.left() && r.Issued.After(i.Alert.StartsAt)
 		})
 	})
 	return ok
@@ -180,10 +180,10 @@ func (st *stepper) startedForAnother(i *Incident) bool {
 // revivedByUs reports whether a command of ours that recovers SQL Server (by its service or by the whole VM) was sent and
 // took effect.
 func (i *Incident) revivedByUs(service string) bool {
-	return slices.ContainsFunc(i.Commands, func(a CommandRecord) bool {
-		s, ok := a.Command.Method.Spec()
-		own := a.Command.Service == "" || a.Command.Service == service
-		return ok && s.Revives && own && (a.State == Verified || a.State == Observed) && a.left()
+	return slices.ContainsFunc(i.Commands, func(r CommandRecord) bool {
+		s, ok := r.Command.Method.Spec()
+		own := r.Command.Service == "" || r.Command.Service == service
+		return ok && s.Revives && own && (r.State == Verified || r.State == Observed) && r.left()
 	})
 }
 

@@ -34,7 +34,7 @@ type Intent struct {
 }
 
 // Recovers reports whether the command was sent, and belongs to a recovery action.
-func (a CommandRecord) Recovers() bool { return a.left() && !a.Follower }
+func (r CommandRecord) Recovers() bool { return r.left() && !r.Follower }
 
 // intend notes the action if only the mode or a missing approval prevents it. One that needs no approval replaces one that did.
 func (st *stepper) intend(i *Incident, in *guard.Input, decisive guard.Verdict) {

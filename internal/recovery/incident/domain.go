@@ -23,26 +23,26 @@ const (
 )
 
 // noteLogon notes that a start failed because of its logon, if it did. No process runs, so other VMs do not wait for the action (G16).
-func (i *Incident) noteLogon(a *CommandRecord, failed bool) {
-	if !failed || a.Failing == nil {
+func (i *Incident) noteLogon(r *CommandRecord, failed bool) {
+	if !failed || r.Failing == nil {
 		return
 	}
-	failing := *a.Failing // an older state shares it
+	failing := *r.Failing // an older state shares it
 	failing.Logon = true
-	a.Failing = &failing
+	r.Failing = &failing
 	i.recovers(true)
 }
 
 // repeated reports whether a start found no domain controller, so that a later record tries it again.
-func (a CommandRecord) repeated() bool {
-	return a.State == Failed && a.Failing != nil && a.Failing.Cause == remedy.NoDomain
+func (r CommandRecord) repeated() bool {
+	return r.State == Failed && r.Failing != nil && r.Failing.Cause == remedy.NoDomain
 }
 
 // triesBefore lists the starts that a command repeats, oldest first.
-func (i *Incident) triesBefore(a *CommandRecord) []CommandRecord {
+func (i *Incident) triesBefore(r *CommandRecord) []CommandRecord {
 	var tries []CommandRecord
 	for _, b := range i.Commands {
-		if b.repeated() && b.Number < a.Number && b.Command == a.Command && b.Planned.Equal(a.Planned) {
+		if b.repeated() && b.Number < r.Number && b.Command == r.Command && b.Planned.Equal(r.Planned) {
 			tries = append(tries, b)
 		}
 	}
@@ -50,8 +50,8 @@ func (i *Incident) triesBefore(a *CommandRecord) []CommandRecord {
 }
 
 // lastLogged is when the guest logged the failure of the try before a command; zero if there was none.
-func (i *Incident) lastLogged(a *CommandRecord) time.Time {
-	tries := i.triesBefore(a)
+func (i *Incident) lastLogged(r *CommandRecord) time.Time {
+	tries := i.triesBefore(r)
 	if len(tries) == 0 {
 		return time.Time{}
 	}
@@ -68,33 +68,33 @@ func (i *Incident) nextTry() *CommandRecord {
 }
 
 // logonFailed ends a start whose account could not log on, or plans its next try.
-func (st *stepper) logonFailed(i *Incident, a *CommandRecord, logon remedy.Logon, why string) {
-	lost := a.Result == nil || !a.Result.Answered
+func (st *stepper) logonFailed(i *Incident, r *CommandRecord, logon remedy.Logon, why string) {
+	lost := r.Result == nil || !r.Result.Answered
 	switch {
 	case logon.Cause == remedy.NoDomain && !mutantIgnores("domain"), logon.Cause != "" && mutantIgnores("password"):
-		st.planTry(i, a, logon, why)
+		st.planTry(i, r, logon, why)
 	case logon.Cause == remedy.Permanent:
-		st.fail(i, a, remedy.Permanent, why)
+		st.fail(i, r, remedy.Permanent, why)
 	case logon.Cause == "" && lost: // it may still be carried out
-		st.fail(i, a, remedy.Transient, why)
+		st.fail(i, r, remedy.Transient, why)
 	default:
-		st.fail(i, a, remedy.UnknownLogon, why+". Hypervigil does not try again, because a wrong password would lock the account")
+		st.fail(i, r, remedy.UnknownLogon, why+". Hypervigil does not try again, because a wrong password would lock the account")
 	}
 }
 
 // planTry ends a start that found no domain controller, and puts a new record for it before the rest of the plan.
-func (st *stepper) planTry(i *Incident, a *CommandRecord, logon remedy.Logon, why string) {
-	a.State = Failed
-	a.Cause = remedy.NoDomain
-	a.Why = why
-	a.Ended = st.now
-	a.Failing = &Failing{Cause: remedy.NoDomain, Logon: true, Logged: logon.At}
-	st.timeline(i, "no domain controller", a.Command.Describe()+": "+why)
+func (st *stepper) planTry(i *Incident, r *CommandRecord, logon remedy.Logon, why string) {
+	r.State = Failed
+	r.Cause = remedy.NoDomain
+	r.Why = why
+	r.Ended = st.now
+	r.Failing = &Failing{Cause: remedy.NoDomain, Logon: true, Logged: logon.At}
+	st.timeline(i, "no domain controller", r.Command.Describe()+": "+why)
 	next := CommandRecord{
-		Number: len(i.Commands) + 1, Rung: a.Rung, Command: a.Command, State: Planned, Epoch: st.s.Epoch, Owner: a.Owner, By: a.By,
-		Planned: a.Planned, Follower: a.Follower,
+		Number: len(i.Commands) + 1, Rung: r.Rung, Command: r.Command, State: Planned, Epoch: st.s.Epoch, Owner: r.Owner, By: r.By,
+		Planned: r.Planned, Follower: r.Follower,
 	}
-	n := slices.IndexFunc(i.Commands, func(b CommandRecord) bool { return b.Number == a.Number })
+	n := slices.IndexFunc(i.Commands, func(b CommandRecord) bool { return b.Number == r.Number })
 	i.Commands = slices.Insert(slices.Clone(i.Commands), n+1, next)
 	if i.TakenOver != nil {
 		st.yield(i)
@@ -104,16 +104,16 @@ func (st *stepper) planTry(i *Incident, a *CommandRecord, logon remedy.Logon, wh
 }
 
 // tryTimes are when a try is due, and when an operator is called instead.
-func (i *Incident) tryTimes(a *CommandRecord) (due, over time.Time) {
-	tries := i.triesBefore(a)
+func (i *Incident) tryTimes(r *CommandRecord) (due, over time.Time) {
+	tries := i.triesBefore(r)
 	return tries[len(tries)-1].Ended.Add(startEvery), tries[0].Issued.Add(startFor)
 }
 
 // waitForDomain says what the incident waits for, and reads again soon. held is what delays a try that is due; empty if nothing does.
-func (st *stepper) waitForDomain(i *Incident, a *CommandRecord, held string) {
-	due, over := i.tryTimes(a)
+func (st *stepper) waitForDomain(i *Incident, r *CommandRecord, held string) {
+	due, over := i.tryTimes(r)
 	summary := fmt.Sprintf("%s cannot log on, and waits for a domain controller. Hypervigil starts it every %s until %s",
-		a.Command.Service, display.Duration(startEvery), display.Clock(over, st.now))
+		r.Command.Service, display.Duration(startEvery), display.Clock(over, st.now))
 	if held != "" {
 		summary += ". The next try waits: " + held
 	}
@@ -126,60 +126,60 @@ func (st *stepper) waitForDomain(i *Incident, a *CommandRecord, held string) {
 }
 
 // tryNeeds lists the readings between two tries.
-func (st *stepper) tryNeeds(i *Incident, a *CommandRecord, query *evidence.Query) {
+func (st *stepper) tryNeeds(i *Incident, r *CommandRecord, query *evidence.Query) {
 	query.Fields = []evidence.Field{evidence.FieldService, evidence.FieldDependents, evidence.FieldLogin}
-	if due, _ := i.tryTimes(a); !st.now.Before(due) {
+	if due, _ := i.tryTimes(r); !st.now.Before(due) {
 		query.Fields = evidence.Unique(query.Fields, []evidence.Field{evidence.FieldEvents}, guard.TryNeeds(st.input(i)))
 	}
 }
 
 // awaitDomain evaluates a snapshot between two tries, and passes the next one on to its final check if nothing speaks against it.
-func (st *stepper) awaitDomain(i *Incident, a *CommandRecord, snap *evidence.Snapshot) {
-	due, over := i.tryTimes(a)
-	service := remedy.ServiceOf(a.Command, snap)
+func (st *stepper) awaitDomain(i *Incident, r *CommandRecord, snap *evidence.Snapshot) {
+	due, over := i.tryTimes(r)
+	service := remedy.ServiceOf(r.Command, snap)
 	stopped := service.Known() && service.Value.State == wmi.ServiceStopped
 	runs := service.Value.State == wmi.ServiceRunning || service.Value.State == wmi.ServiceStartPending
-	if runs && !st.serverFails(i, a, snap) {
-		st.claim(i, a) // somebody has started it, so the final check finds nothing to do
+	if runs && !st.serverFails(i, r, snap) {
+		st.claim(i, r) // somebody has started it, so the final check finds nothing to do
 		return
 	}
-	if why := st.againstTries(i, a, snap); why != "" {
-		st.endTries(i, a, why)
+	if why := st.againstTries(i, r, snap); why != "" {
+		st.endTries(i, r, why)
 		return
 	}
 	held := ""
 	switch {
 	case snap.Started.Before(due):
 	case !stopped:
-		held = "Hypervigil cannot read that " + a.Command.Service + " is still stopped"
+		held = "Hypervigil cannot read that " + r.Command.Service + " is still stopped"
 	default:
-		held = st.holdsTry(i, a, snap)
+		held = st.holdsTry(i, r, snap)
 	}
 	switch {
 	case !st.now.Before(over):
-		st.fail(i, a, remedy.NoDomain, i.triedInVain(a, held))
+		st.fail(i, r, remedy.NoDomain, i.triedInVain(r, held))
 	case snap.Started.Before(due), held != "":
-		st.waitForDomain(i, a, held)
+		st.waitForDomain(i, r, held)
 	default:
-		st.claim(i, a)
+		st.claim(i, r)
 	}
 }
 
 // endTries calls an operator before the time for the tries is over.
-func (st *stepper) endTries(i *Incident, a *CommandRecord, why string) {
-	st.fail(i, a, remedy.NoDomain, a.Command.Service+" could not log on without a domain controller. Hypervigil does not try again: "+why)
+func (st *stepper) endTries(i *Incident, r *CommandRecord, why string) {
+	st.fail(i, r, remedy.NoDomain, r.Command.Service+" could not log on without a domain controller. Hypervigil does not try again: "+why)
 }
 
 // claim passes a try on to its final check.
-func (st *stepper) claim(i *Incident, a *CommandRecord) {
-	a.Claimed = st.now
+func (st *stepper) claim(i *Incident, r *CommandRecord) {
+	r.Claimed = st.now
 	i.Next = st.now
 }
 
 // triedInVain says why an operator is called at the end of the time for the tries.
-func (i *Incident) triedInVain(a *CommandRecord, held string) string {
-	tries := i.triesBefore(a)
-	why := fmt.Sprintf("%s still waits for a domain controller after %s and %s: %s", a.Command.Service, display.Duration(startFor),
+func (i *Incident) triedInVain(r *CommandRecord, held string) string {
+	tries := i.triesBefore(r)
+	why := fmt.Sprintf("%s still waits for a domain controller after %s and %s: %s", r.Command.Service, display.Duration(startFor),
 		display.Plural(len(tries), "start"), tries[len(tries)-1].Why)
 	if held != "" {
 		why += ". The next try could not be sent: " + held
@@ -188,27 +188,27 @@ func (i *Incident) triedInVain(a *CommandRecord, held string) string {
 }
 
 // serverFails reports whether a command starts a dependent service, and SQL Server itself does not work in a snapshot.
-func (st *stepper) serverFails(i *Incident, a *CommandRecord, snap *evidence.Snapshot) bool {
-	return a.Command.Service != st.serviceOf(i, a.Command) && snap.Login.Known() && !snap.Login.Value.Up
+func (st *stepper) serverFails(i *Incident, r *CommandRecord, snap *evidence.Snapshot) bool {
+	return r.Command.Service != st.serviceOf(i, r.Command) && snap.Login.Known() && !snap.Login.Value.Up
 }
 
 // againstTries says why a start is not tried again; empty if it is. A start must not undo what an administrator has done meanwhile, and the
 // wait for a dependent service must not hide a new fault of SQL Server.
-func (st *stepper) againstTries(i *Incident, a *CommandRecord, snap *evidence.Snapshot) string {
-	a.Agreed++
-	if !st.serverFails(i, a, snap) {
-		a.Agreed = 0
+func (st *stepper) againstTries(i *Incident, r *CommandRecord, snap *evidence.Snapshot) string {
+	r.Agreed++
+	if !st.serverFails(i, r, snap) {
+		r.Agreed = 0
 	}
-	if a.Agreed >= failureReads {
-		return st.serviceOf(i, a.Command) + " does not work any more"
+	if r.Agreed >= failureReads {
+		return st.serviceOf(i, r.Command) + " does not work any more"
 	}
-	service := remedy.ServiceOf(a.Command, snap).Value
-	automatic := a.Command.Service == st.serviceOf(i, a.Command) && i.ByHand == nil // G31 has seen the start mode Auto
+	service := remedy.ServiceOf(r.Command, snap).Value
+	automatic := r.Command.Service == st.serviceOf(i, r.Command) && i.ByHand == nil // G31 has seen the start mode Auto
 	if service.StartMode == "Disabled" || (service.StartMode == "Manual" && automatic) {
 		return "somebody has set its start mode to " + service.StartMode
 	}
-	events := remedy.EventsOf(a.Command, snap)
-	ranSince := len(events) > 0 && events[0].At.After(i.lastLogged(a))
+	events := remedy.EventsOf(r.Command, snap)
+	ranSince := len(events) > 0 && events[0].At.After(i.lastLogged(r))
 	if service.State == wmi.ServiceStopped && service.ExitCode != remedy.ExitLogonFailed && ranSince && !mutantIgnores("stop between tries") {
 		return fmt.Sprintf("somebody has started it since, and it has stopped again (event %d)", events[0].ID)
 	}
@@ -216,51 +216,51 @@ func (st *stepper) againstTries(i *Incident, a *CommandRecord, snap *evidence.Sn
 }
 
 // holdsTry says what delays a try that is due; empty if nothing does.
-func (st *stepper) holdsTry(i *Incident, a *CommandRecord, snap *evidence.Snapshot) string {
-	if v, held := guard.HoldsTry(st.input(i), a.By); held && !mutantIgnores("pause between tries") {
+func (st *stepper) holdsTry(i *Incident, r *CommandRecord, snap *evidence.Snapshot) string {
+	if v, held := guard.HoldsTry(st.input(i), r.By); held && !mutantIgnores("pause between tries") {
 		return v.Because()
 	}
-	if st.serverFails(i, a, snap) {
-		return st.serviceOf(i, a.Command) + " does not work"
+	if st.serverFails(i, r, snap) {
+		return st.serviceOf(i, r.Command) + " does not work"
 	}
 	// Exit code 1069 shows that nothing has run since the failed logon. No source promises that code, and with another one only the log does.
-	due, _ := i.tryTimes(a)
+	due, _ := i.tryTimes(r)
 	searched := snap.Events.Known() && !snap.Events.At.Before(due)
-	if remedy.ServiceOf(a.Command, snap).Value.ExitCode != remedy.ExitLogonFailed && !searched {
-		return "the guest's event log has not shown yet whether somebody has stopped " + a.Command.Service + " on purpose"
+	if remedy.ServiceOf(r.Command, snap).Value.ExitCode != remedy.ExitLogonFailed && !searched {
+		return "the guest's event log has not shown yet whether somebody has stopped " + r.Command.Service + " on purpose"
 	}
 	return ""
 }
 
 // putsOff sends a try back to its wait, unless its final check passes soon and finds the service as the reading before did. It reports
 // whether it did. Other commands are not affected.
-func (st *stepper) putsOff(i *Incident, a *CommandRecord, in *guard.Input, final guard.Verdict) bool {
-	if len(i.triesBefore(a)) == 0 || final.Means(guard.NothingToDo) {
+func (st *stepper) putsOff(i *Incident, r *CommandRecord, in *guard.Input, final guard.Verdict) bool {
+	if len(i.triesBefore(r)) == 0 || final.Means(guard.NothingToDo) {
 		return false
 	}
 	if final.Outcome == guard.Refuse {
-		st.endTries(i, a, final.Detail)
+		st.endTries(i, r, final.Detail)
 		return true
 	}
 	paused := guard.PausesTry(in) && !mutantIgnores("pause between tries")
-	if final.Outcome == guard.Pass && !paused && i.asCleared(a, in.Snapshots[len(in.Snapshots)-1]) {
+	if final.Outcome == guard.Pass && !paused && i.asCleared(r, in.Snapshots[len(in.Snapshots)-1]) {
 		return false
 	}
-	a.Claimed = time.Time{}
+	r.Claimed = time.Time{}
 	i.Next = st.now.Add(readEvery)
-	if _, over := i.tryTimes(a); !st.now.Before(over) {
-		st.fail(i, a, remedy.NoDomain, i.triedInVain(a, ""))
+	if _, over := i.tryTimes(r); !st.now.Before(over) {
+		st.fail(i, r, remedy.NoDomain, i.triedInVain(r, ""))
 	}
 	return true
 }
 
 // asCleared reports whether the final check of a try follows the reading that cleared it, and finds the same service.
-func (i *Incident) asCleared(a *CommandRecord, final *evidence.Snapshot) bool {
-	if len(i.Snapshots) == 0 || final.Started.Sub(a.Claimed) > decisionAge { // the receiver has restarted, or its ledger has stalled
+func (i *Incident) asCleared(r *CommandRecord, final *evidence.Snapshot) bool {
+	if len(i.Snapshots) == 0 || final.Started.Sub(r.Claimed) > decisionAge { // the receiver has restarted, or its ledger has stalled
 		return false
 	}
-	before := remedy.ServiceOf(a.Command, i.Snapshots[len(i.Snapshots)-1]).Value
-	now := remedy.ServiceOf(a.Command, final).Value
+	before := remedy.ServiceOf(r.Command, i.Snapshots[len(i.Snapshots)-1]).Value
+	now := remedy.ServiceOf(r.Command, final).Value
 	return now.State == before.State && now.ExitCode == before.ExitCode && now.StartMode == before.StartMode
 }
 

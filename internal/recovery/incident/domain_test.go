@@ -54,15 +54,15 @@ func TestTheTriesOfAStartEnd(t *testing.T) {
 		latches bool
 	}{
 		"the domain stays down": {func(*harness, *machine) {}, 27, "still waits for a domain controller after 15 min", false},
-		"the password is wrong too": {func(w *harness, m *machine) {
-			w.Model.NoDomain = ""
+		"the password is wrong too": {func(h *harness, m *machine) {
+			h.Model.NoDomain = ""
 			m.service.NoLogon = true
 		}, 1, "wrong user name or password", true},
-		"an unknown reason": {func(w *harness, _ *machine) { w.Model.NoDomain = model.GermanText }, 1, "would lock the account", true},
+		"an unknown reason": {func(h *harness, _ *machine) { h.Model.NoDomain = model.GermanText }, 1, "would lock the account", true},
 		"it is disabled":    {func(_ *harness, m *machine) { m.service.StartMode = "Disabled" }, 0, "start mode to Disabled", false},
-		"a pause begins": {func(w *harness, _ *machine) {
-			w.Model.NoDomain = ""
-			w.step(incident.PauseSet{At: incident.At(w.now), Pause: pauseOf("SQL01", w.now.Add(time.Hour))})
+		"a pause begins": {func(h *harness, _ *machine) {
+			h.Model.NoDomain = ""
+			h.step(incident.PauseSet{At: incident.At(h.now), Pause: pauseOf("SQL01", h.now.Add(time.Hour))})
 		}, 0, "The next try could not be sent", false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -59,14 +59,14 @@ type DryRunDone struct {
 }
 
 // took is the time since the first reading began.
-func (e DryRunDone) took() (longest time.Duration) {
-	snaps := e.Snapshots
-	for _, t := range e.Trials {
+func (d DryRunDone) took() (longest time.Duration) {
+	snaps := d.Snapshots
+	for _, t := range d.Trials {
 		snaps = slices.Concat(snaps, t.Snapshots)
 	}
 	for n := range snaps {
 		if began := snaps[n].Started; !began.IsZero() {
-			longest = max(longest, e.at().Sub(began))
+			longest = max(longest, d.at().Sub(began))
 		}
 	}
 	return longest
@@ -145,41 +145,41 @@ func (st *stepper) dryRunNeeds(i *Incident, vm *config.VirtualMachine, first boo
 
 // dryRunDone evaluates the actions by hand and, unless an incident is being handled, each rung of the policy's ladders: a VM with
 // a fault does not show how ready it was.
-func (st *stepper) dryRunDone(e DryRunDone) {
-	for _, t := range e.Trials {
+func (st *stepper) dryRunDone(d DryRunDone) {
+	for _, t := range d.Trials {
 		st.trialDone(t)
 	}
-	for n := range e.Snapshots {
-		st.learn(e.VM, &e.Snapshots[n])
+	for n := range d.Snapshots {
+		st.learn(d.VM, &d.Snapshots[n])
 	}
-	vm, ok := st.s.inventory(e.VM)
-	known := *st.s.VMs.of(e.VM)
+	vm, ok := st.s.inventory(d.VM)
+	known := *st.s.VMs.of(d.VM)
 	r := known.Readiness
 	if !ok {
 		return
 	}
 	instances := instancesOf(vm)
-	if len(e.Snapshots) > len(instances) { // a reload has removed one
-		e.Snapshots = e.Snapshots[:len(instances)]
+	if len(d.Snapshots) > len(instances) { // a reload has removed one
+		d.Snapshots = d.Snapshots[:len(instances)]
 	}
-	for n, snap := range e.Snapshots {
+	for n, snap := range d.Snapshots {
 		known.loggedIn(instances[n], snap.Login)
 	}
-	if !st.s.busy(e.VM) {
-		r.At, r.Rungs = st.now, st.readinessOf(e, vm)
-		r.Took = e.took()
+	if !st.s.busy(d.VM) {
+		r.At, r.Rungs = st.now, st.readinessOf(d, vm)
+		r.Took = d.took()
 	}
-	r.manual = st.manualActions(e.VM, vm, e.Snapshots)
+	r.manual = st.manualActions(d.VM, vm, d.Snapshots)
 	known.Readiness = r
-	st.setVM(e.VM, known, false)
-	if c, ok := st.s.Clusters[e.VM.Cluster]; ok {
-		c.Seen = c.Seen.checked(e.Snapshots)
-		st.setCluster(e.VM.Cluster, c, false)
+	st.setVM(d.VM, known, false)
+	if c, ok := st.s.Clusters[d.VM.Cluster]; ok {
+		c.Seen = c.Seen.checked(d.Snapshots)
+		st.setCluster(d.VM.Cluster, c, false)
 	}
 }
 
 // readinessOf evaluates each rung of the policy's ladders.
-func (st *stepper) readinessOf(e DryRunDone, vm *config.VirtualMachine) []RungReadiness {
+func (st *stepper) readinessOf(d DryRunDone, vm *config.VirtualMachine) []RungReadiness {
 	var list []RungReadiness
 	policy, instances := st.s.policy(vm), instancesOf(vm)
 	for _, fault := range evidence.Faults() {
@@ -188,7 +188,7 @@ func (st *stepper) readinessOf(e DryRunDone, vm *config.VirtualMachine) []RungRe
 			if _, ok := remedy.SpecOf(rung); !ok {
 				continue
 			}
-			for n, snap := range e.Snapshots {
+			for n, snap := range d.Snapshots {
 				if !suits(vm, instances[n], fault) {
 					continue
 				}
@@ -199,7 +199,7 @@ func (st *stepper) readinessOf(e DryRunDone, vm *config.VirtualMachine) []RungRe
 				} else if n > 0 {
 					break // a rung for the whole VM is checked once
 				}
-				list = append(list, st.rungReadiness(evidence.Subject{VM: e.VM, Instance: instance, Fault: fault}, rung, snap))
+				list = append(list, st.rungReadiness(evidence.Subject{VM: d.VM, Instance: instance, Fault: fault}, rung, snap))
 			}
 		}
 	}

@@ -14,20 +14,20 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 )
 
-func (w *harness) readiness(vm string) incident.Readiness {
-	known, _ := w.state.VMs.Get(evidence.VM{Cluster: clusterName, Name: vm})
+func (h *harness) readiness(vm string) incident.Readiness {
+	known, _ := h.state.VMs.Get(evidence.VM{Cluster: clusterName, Name: vm})
 	return known.Readiness
 }
 
 // rescuer finds an action in a VM's latest readiness check.
-func (w *harness) rescuer(vm string, fault evidence.Fault, rung remedy.Rung) incident.RungReadiness {
-	w.t.Helper()
-	for _, r := range w.readiness(vm).Rungs {
+func (h *harness) rescuer(vm string, fault evidence.Fault, rung remedy.Rung) incident.RungReadiness {
+	h.t.Helper()
+	for _, r := range h.readiness(vm).Rungs {
 		if r.Fault == fault && r.Rung == rung {
 			return r
 		}
 	}
-	w.t.Fatalf("%s has no rehearsal of %s for %s: %+v", vm, rung, fault, w.readiness(vm))
+	h.t.Fatalf("%s has no rehearsal of %s for %s: %+v", vm, rung, fault, h.readiness(vm))
 	return incident.RungReadiness{}
 }
 
@@ -55,20 +55,20 @@ func TestWhatStandsInTheWayIsTold(t *testing.T) {
 		reason string
 		change func(*harness)
 	}{
-		{"a control fails", "G17", "storm", func(w *harness) { w.outage(gateway.Controls, "", true) }},
-		{"a pause", "G21", "paused", func(w *harness) {
-			w.step(incident.PauseSet{At: incident.At(w.now), Pause: guard.Pause{ID: "p", Owner: "ada", Reason: "patches", Since: w.now, Expires: w.now.Add(time.Hour)}})
+		{"a control fails", "G17", "storm", func(h *harness) { h.outage(gateway.Controls, "", true) }},
+		{"a pause", "G21", "paused", func(h *harness) {
+			h.step(incident.PauseSet{At: incident.At(h.now), Pause: guard.Pause{ID: "p", Owner: "ada", Reason: "patches", Since: h.now, Expires: h.now.Add(time.Hour)}})
 		}},
-		{"the guest's account", "readings", "unreadable", func(w *harness) { w.blind("SQL01", true) }},
-		{"the owner host is silent", "readings", "unreadable", func(w *harness) { w.lose("HV1", true) }},
-		{"Hypervigil is cut off from the cluster", "readings", "unreadable", func(w *harness) {
-			for _, node := range w.Model.Spec.Nodes {
-				w.lose(node, true)
+		{"the guest's account", "readings", "unreadable", func(h *harness) { h.blind("SQL01", true) }},
+		{"the owner host is silent", "readings", "unreadable", func(h *harness) { h.lose("HV1", true) }},
+		{"Hypervigil is cut off from the cluster", "readings", "unreadable", func(h *harness) {
+			for _, node := range h.Model.Spec.Nodes {
+				h.lose(node, true)
 			}
-			for vm := range w.vms {
-				w.blind(vm, true)
+			for vm := range h.vms {
+				h.blind(vm, true)
 			}
-			w.edit = func(_ evidence.Query, r *evidence.Snapshot) { r.Login.Value = evidence.Login{Reason: dial.TCPTimeout} }
+			h.edit = func(_ evidence.Query, r *evidence.Snapshot) { r.Login.Value = evidence.Login{Reason: dial.TCPTimeout} }
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {

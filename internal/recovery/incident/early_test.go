@@ -8,9 +8,9 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 )
 
-func (w *harness) loseConnection(vm string) {
-	w.step(incident.ConnectionLost{
-		At: incident.At(w.now), VM: evidence.VM{Cluster: clusterName, Name: vm}, Instance: "MSSQLSERVER",
+func (h *harness) loseConnection(vm string) {
+	h.step(incident.ConnectionLost{
+		At: incident.At(h.now), VM: evidence.VM{Cluster: clusterName, Name: vm}, Instance: "MSSQLSERVER",
 	})
 }
 

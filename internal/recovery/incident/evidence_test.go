@@ -11,17 +11,17 @@ import (
 )
 
 // hung makes SQL01 hang until its restart is planned, and returns the time of the plan.
-func (w *harness) hung() time.Time {
-	w.warm()
-	w.stall("SQL01")
-	w.fire("SQL01", evidence.Hang)
+func (h *harness) hung() time.Time {
+	h.warm()
+	h.stall("SQL01")
+	h.fire("SQL01", evidence.Hang)
 	for range 1200 {
-		w.advance(50 * time.Millisecond)
-		if i := w.only("SQL01", evidence.Hang); len(i.Commands) > 0 {
+		h.advance(50 * time.Millisecond)
+		if i := h.only("SQL01", evidence.Hang); len(i.Commands) > 0 {
 			return i.Commands[0].Planned
 		}
 	}
-	w.t.Fatal("no restart was planned")
+	h.t.Fatal("no restart was planned")
 	return time.Time{}
 }
 

@@ -13,38 +13,38 @@ import (
 )
 
 // reload gives the receiver a changed copy of its configuration.
-func (w *harness) reload(change func(*config.Cluster)) {
-	cfg, cl := *w.Config, *w.Config.Clusters[0]
+func (h *harness) reload(change func(*config.Cluster)) {
+	cfg, cl := *h.Config, *h.Config.Clusters[0]
 	cl.VirtualMachines = slices.Clone(cl.VirtualMachines)
 	change(&cl)
 	cfg.Clusters = []*config.Cluster{&cl}
-	w.configure(&cfg)
+	h.configure(&cfg)
 }
 
 // quiet lets hours pass without events. To save time, the cluster is read every five minutes only, and readiness checks are
 // not answered.
-func (w *harness) quiet(d time.Duration) {
-	w.t.Helper()
-	usual := w.Config
+func (h *harness) quiet(d time.Duration) {
+	h.t.Helper()
+	usual := h.Config
 	rare := *usual
 	rare.Receiver.SampleInterval = 5 * time.Minute
-	w.unrehearsed = true
-	w.configure(&rare)
-	w.advance(d)
-	w.unrehearsed = false
-	w.configure(usual)
+	h.unrehearsed = true
+	h.configure(&rare)
+	h.advance(d)
+	h.unrehearsed = false
+	h.configure(usual)
 }
 
 // configure reloads the receiver with another configuration.
-func (w *harness) configure(cfg *config.Config) {
-	w.Config = cfg
-	w.step(incident.Reloaded{At: incident.At(w.now), Config: cfg})
+func (h *harness) configure(cfg *config.Config) {
+	h.Config = cfg
+	h.step(incident.Reloaded{At: incident.At(h.now), Config: cfg})
 }
 
 // kept counts the records whose key has a prefix.
-func (w *harness) kept(prefix string) int {
+func (h *harness) kept(prefix string) int {
 	n := 0
-	for key := range w.records {
+	for key := range h.records {
 		if strings.HasPrefix(key, prefix) {
 			n++
 		}

@@ -84,9 +84,9 @@ func (st *stepper) startFollowers(i *Incident) bool {
 }
 
 // failedFollower reports whether the command was the last try to start a follower, and failed.
-func (a CommandRecord) failedFollower() bool {
-	tried := a.mayHaveLeft() || a.Cause == remedy.NoDomain
-	return a.Follower && a.State == Failed && tried && !a.repeated()
+func (r CommandRecord) failedFollower() bool {
+	tried := r.mayHaveLeft() || r.Cause == remedy.NoDomain
+	return r.Follower && r.State == Failed && tried && !r.repeated()
 }
 
 // triedToStart reports whether the incident has started a service, or has planned that too often. If the service is stopped again, that

@@ -19,12 +19,12 @@ import (
 func TestAHangIsCuredWhateverItsDependentsDo(t *testing.T) {
 	t.Parallel()
 	refusal := func(r remedy.Result) func(*harness) {
-		return func(w *harness) { w.refuse = map[remedy.Method]remedy.Result{remedy.StopService: r} }
+		return func(h *harness) { h.refuse = map[remedy.Method]remedy.Result{remedy.StopService: r} }
 	}
 	for name, set := range map[string]func(*harness){
-		"it is stopping": func(w *harness) { w.vms["SQL01"].agent.Clings = true },
-		"it is stopping, and the answer was lost":     func(w *harness) { w.vms["SQL01"].agent.Clings, w.loseReply = true, true },
-		"the command was lost":                        func(w *harness) { w.dropSend = true },
+		"it is stopping": func(h *harness) { h.vms["SQL01"].agent.Clings = true },
+		"it is stopping, and the answer was lost":     func(h *harness) { h.vms["SQL01"].agent.Clings, h.loseReply = true, true },
+		"the command was lost":                        func(h *harness) { h.dropSend = true },
 		"it takes no command":                         refusal(remedy.Result{Sent: true, Answered: true, Code: 5}),
 		"the operator's account may not stop it":      refusal(remedy.Result{Sent: true, Answered: true, Code: 2}),
 		"the guest says that it did not carry it out": refusal(remedy.Result{Sent: true, Failure: string(dial.Other)}),

@@ -191,12 +191,12 @@ clusters:
 }
 
 // pass sets the time and notices what has changed in the cluster.
-func (w *harness) pass(to time.Time) {
-	w.now = later(w.now, to)
-	w.Model.Advance(w.now)
-	w.Strains()
-	for _, v := range w.Model.VMs {
-		m := w.vms[v.Name]
+func (h *harness) pass(to time.Time) {
+	h.now = later(h.now, to)
+	h.Model.Advance(h.now)
+	h.Strains()
+	for _, v := range h.Model.VMs {
+		m := h.vms[v.Name]
 		if m.sql.Up && !m.run.Equal(m.sql.Started) { // a new process ends the alert of the old one
 			m.run, m.alertAt = m.sql.Started, time.Time{}
 		}
@@ -215,77 +215,77 @@ func (w *harness) pass(to time.Time) {
 const actPolicy = "      mode: act\n"
 
 // boot starts a receiver with the records of the ledger.
-func (w *harness) boot() {
-	w.t.Helper()
+func (h *harness) boot() {
+	h.t.Helper()
 	var records []incident.Record
-	for _, key := range slices.Sorted(maps.Keys(w.records)) {
-		records = append(records, incident.Record{Key: key, Value: w.records[key]})
+	for _, key := range slices.Sorted(maps.Keys(h.records)) {
+		records = append(records, incident.Record{Key: key, Value: h.records[key]})
 	}
-	state, effects, err := incident.Restore(w.Config, records, 1, w.now)
+	state, effects, err := incident.Restore(h.Config, records, 1, h.now)
 	if err != nil {
-		w.t.Fatalf("restore: %v", err)
+		h.t.Fatalf("restore: %v", err)
 	}
-	w.state, w.wake = state, time.Time{}
-	w.polls, w.poll = incident.NewBackground(), w.now
-	w.carryOut(effects)
-	w.step(incident.Ticked{At: incident.At(w.now)})
-	w.watchdog()
+	h.state, h.wake = state, time.Time{}
+	h.polls, h.poll = incident.NewBackground(), h.now
+	h.carryOut(effects)
+	h.step(incident.Ticked{At: incident.At(h.now)})
+	h.watchdog()
 }
 
 // watchdog sends Watchdog every minute until the receiver ends.
-func (w *harness) watchdog() {
-	w.later(time.Minute, func() incident.Event {
-		w.watchdog()
-		if w.mute {
-			return incident.Ticked{At: incident.At(w.now)}
+func (h *harness) watchdog() {
+	h.later(time.Minute, func() incident.Event {
+		h.watchdog()
+		if h.mute {
+			return incident.Ticked{At: incident.At(h.now)}
 		}
-		return incident.Notified{At: incident.At(w.now), Alerts: []incident.NotifiedAlert{{
+		return incident.Notified{At: incident.At(h.now), Alerts: []incident.NotifiedAlert{{
 			Firing: true, Labels: map[string]string{"alertname": "Watchdog", "hypervigil": "watchdog", "severity": "none"},
 		}}}
 	})
 }
 
 // crash loses everything that is not on disk, and starts the receiver again after a while.
-func (w *harness) crash(down time.Duration) {
-	w.queue = slices.DeleteFunc(w.queue, func(q timed) bool { return !q.alive })
-	w.wake, w.polls = time.Time{}, nil
-	w.advance(down)
-	w.boot()
+func (h *harness) crash(down time.Duration) {
+	h.queue = slices.DeleteFunc(h.queue, func(q timed) bool { return !q.alive })
+	h.wake, h.polls = time.Time{}, nil
+	h.advance(down)
+	h.boot()
 }
 
 // step handles one event and carries out its effects, records first.
-func (w *harness) step(e incident.Event) {
-	w.t.Helper()
-	before := w.watched(e)
+func (h *harness) step(e incident.Event) {
+	h.t.Helper()
+	before := h.watched(e)
 	switch e.(type) {
 	case incident.Sampled, incident.VMPolled, incident.IdentityVerified, incident.DryRunDone, incident.Inspected:
-		w.polls.Answered(e)
-		w.poll = w.now
+		h.polls.Answered(e)
+		h.poll = h.now
 	}
 	began := time.Now()
-	next, effects := incident.Step(w.state, e)
-	w.spent += time.Since(began)
-	if after := w.watched(e); after != before {
-		w.t.Fatalf("Step of a %T changed what it was given:\n%s\n%s", e, before, after)
+	next, effects := incident.Step(h.state, e)
+	h.spent += time.Since(began)
+	if after := h.watched(e); after != before {
+		h.t.Fatalf("Step of a %T changed what it was given:\n%s\n%s", e, before, after)
 	}
-	if w.pure {
+	if h.pure {
 		if err := next.Consistent(); err != nil {
-			w.t.Fatalf("after a %T: %v", e, err)
+			h.t.Fatalf("after a %T: %v", e, err)
 		}
 	}
-	w.state = next
-	w.carryOut(effects)
+	h.state = next
+	h.carryOut(effects)
 }
 
 // watched is everything that the state and an event report, if the test compares that at every step.
-func (w *harness) watched(e incident.Event) string {
-	if !w.pure {
+func (h *harness) watched(e incident.Event) string {
+	if !h.pure {
 		return ""
 	}
-	s := w.state
+	s := h.state
 	b, err := json.Marshal([]any{slices.Collect(s.Incidents.All()), maps.Collect(indexed(s.VMs.All())), s.Clusters, s.Pauses, s.Maintenances, s.Queries, e})
 	if err != nil {
-		w.t.Fatal(err)
+		h.t.Fatal(err)
 	}
 	return string(b)
 }
@@ -301,7 +301,7 @@ func indexed(all iter.Seq2[evidence.VM, incident.VM]) iter.Seq2[string, incident
 	}
 }
 
-func (w *harness) carryOut(effects []incident.Effect) {
+func (h *harness) carryOut(effects []incident.Effect) {
 	var batch []ledger.Op
 	began := time.Now()
 	for _, e := range effects {
@@ -309,216 +309,216 @@ func (w *harness) carryOut(effects []incident.Effect) {
 		case incident.Put:
 			value, err := json.Marshal(e.Value)
 			if err != nil {
-				w.t.Fatalf("record %s: %v", e.Key, err)
+				h.t.Fatalf("record %s: %v", e.Key, err)
 			}
-			w.records[e.Key] = value
+			h.records[e.Key] = value
 			batch = append(batch, ledger.Op{Key: e.Key, Value: value})
 		case incident.Delete:
-			delete(w.records, e.Key)
+			delete(h.records, e.Key)
 			batch = append(batch, ledger.Op{Key: e.Key})
 		}
 	}
-	if w.disk != nil && len(batch) > 0 {
-		w.disk(batch)
+	if h.disk != nil && len(batch) > 0 {
+		h.disk(batch)
 	}
-	w.spent += time.Since(began)
+	h.spent += time.Since(began)
 	for _, e := range effects {
 		switch e := e.(type) {
 		case incident.Put, incident.Delete, incident.Refusal, incident.Ignored:
 		case incident.Wake:
-			w.wake = e.When
+			h.wake = e.When
 		case incident.LogLine:
-			w.notes = append(w.notes, fmt.Sprint(e.Message, " ", e.Keys))
+			h.notes = append(h.notes, fmt.Sprint(e.Message, " ", e.Keys))
 		case incident.Read:
 			if e.Purpose == incident.Capture {
-				w.capture(e)
+				h.capture(e)
 				continue
 			}
-			if w.Delay != nil {
-				w.slowly(0, e.Query, func(r evidence.Snapshot) incident.Event {
-					return incident.ReadDone{At: incident.At(w.now), Incident: e.Incident, QueryID: e.QueryID, Snapshot: &r, Lab: w.Lab()}
+			if h.Delay != nil {
+				h.slowly(0, e.Query, func(r evidence.Snapshot) incident.Event {
+					return incident.ReadDone{At: incident.At(h.now), Incident: e.Incident, QueryID: e.QueryID, Snapshot: &r, Lab: h.Lab()}
 				})
 				continue
 			}
 			took := 20 * time.Millisecond
-			if w.waits {
+			if h.waits {
 				took = e.Query.Timeout
 			}
-			w.later(took, func() incident.Event {
-				l := incident.ReadDone{At: incident.At(w.now), Incident: e.Incident, QueryID: e.QueryID, Snapshot: new(w.round(e.Query))}
-				l.Snapshot.Started = w.now.Add(-took)
-				if w.starved {
+			h.later(took, func() incident.Event {
+				l := incident.ReadDone{At: incident.At(h.now), Incident: e.Incident, QueryID: e.QueryID, Snapshot: new(h.round(e.Query))}
+				l.Snapshot.Started = h.now.Add(-took)
+				if h.starved {
 					l.Snapshot.Login = evidence.Reading[evidence.Login]{At: l.Snapshot.Started, Took: took, Failure: dial.QueryTimeout}
-					l.Stalls = stall.List{{From: l.Snapshot.Started, To: w.now}}
+					l.Stalls = stall.List{{From: l.Snapshot.Started, To: h.now}}
 				}
 				if e.Identify {
-					w.identified++
-					l.Lab = w.Lab()
+					h.identified++
+					l.Lab = h.Lab()
 				}
 				return l
 			})
 		case incident.DryRun:
-			if w.unrehearsed {
+			if h.unrehearsed {
 				continue
 			}
-			if w.Delay != nil {
-				w.rehearseSlowly(e)
+			if h.Delay != nil {
+				h.rehearseSlowly(e)
 				continue
 			}
-			w.later(20*time.Millisecond, func() incident.Event {
-				answer := incident.DryRunDone{At: incident.At(w.now), VM: e.VM, Trials: w.trials(e.VM)}
+			h.later(20*time.Millisecond, func() incident.Event {
+				answer := incident.DryRunDone{At: incident.At(h.now), VM: e.VM, Trials: h.trials(e.VM)}
 				for _, query := range e.Queries() {
-					answer.Snapshots = append(answer.Snapshots, w.round(query))
+					answer.Snapshots = append(answer.Snapshots, h.round(query))
 				}
 				return answer
 			})
 		case incident.Sample:
-			w.later(15*time.Millisecond, func() incident.Event {
+			h.later(15*time.Millisecond, func() incident.Event {
 				return incident.Sampled{
-					At: incident.At(w.now), Cluster: e.Cluster, Views: w.Sample(w.now), Lab: w.Lab(),
+					At: incident.At(h.now), Cluster: e.Cluster, Views: h.Sample(h.now), Lab: h.Lab(),
 				}
 			})
 		case incident.VerifyIdentity:
-			w.later(30*time.Millisecond, func() incident.Event {
-				return incident.IdentityVerified{At: incident.At(w.now), Identity: w.identity(e.VM)}
+			h.later(30*time.Millisecond, func() incident.Event {
+				return incident.IdentityVerified{At: incident.At(h.now), Identity: h.identity(e.VM)}
 			})
 		case incident.PollVM:
-			w.later(30*time.Millisecond, func() incident.Event {
-				return incident.VMPolled{At: incident.At(w.now), VMStats: w.vitals(e.Query)}
+			h.later(30*time.Millisecond, func() incident.Event {
+				return incident.VMPolled{At: incident.At(h.now), VMStats: h.vitals(e.Query)}
 			})
 		case incident.Inspect:
-			q, began := e.Query, w.now
-			w.later(30*time.Millisecond, func() incident.Event {
-				return incident.Inspected{At: incident.At(w.now), VM: q.VM, Began: began, Identity: w.identity(q.VM), Logins: w.vitals(q).Logins}
+			q, began := e.Query, h.now
+			h.later(30*time.Millisecond, func() incident.Event {
+				return incident.Inspected{At: incident.At(h.now), VM: q.VM, Began: began, Identity: h.identity(q.VM), Logins: h.vitals(q).Logins}
 			})
 		case incident.CheckEarly:
-			if w.Delay != nil {
-				w.slowly(max(0, e.NotBefore.Sub(w.now)), e.Query, func(r evidence.Snapshot) incident.Event {
-					return incident.CheckedEarly{At: incident.At(w.now), VM: e.Query.VM, Instance: e.Instance, Snapshot: r}
+			if h.Delay != nil {
+				h.slowly(max(0, e.NotBefore.Sub(h.now)), e.Query, func(r evidence.Snapshot) incident.Event {
+					return incident.CheckedEarly{At: incident.At(h.now), VM: e.Query.VM, Instance: e.Instance, Snapshot: r}
 				})
 				continue
 			}
-			w.later(max(0, e.NotBefore.Sub(w.now))+20*time.Millisecond, func() incident.Event {
-				w.early++
-				done := incident.CheckedEarly{At: incident.At(w.now), VM: e.Query.VM, Instance: e.Instance, Snapshot: w.round(e.Query)}
-				done.Snapshot.Started = w.now.Add(-20 * time.Millisecond)
+			h.later(max(0, e.NotBefore.Sub(h.now))+20*time.Millisecond, func() incident.Event {
+				h.early++
+				done := incident.CheckedEarly{At: incident.At(h.now), VM: e.Query.VM, Instance: e.Instance, Snapshot: h.round(e.Query)}
+				done.Snapshot.Started = h.now.Add(-20 * time.Millisecond)
 				return done
 			})
 		case incident.Order:
-			w.send(e)
+			h.send(e)
 		}
 	}
 }
 
 // capture returns the diagnostics before an action; each instance's part needs a login.
-func (w *harness) capture(e incident.Read) {
-	took := min(max(w.captures, 25*time.Millisecond), e.Query.Timeout)
-	began := w.now
-	w.later(took, func() incident.Event {
+func (h *harness) capture(e incident.Read) {
+	took := min(max(h.captures, 25*time.Millisecond), e.Query.Timeout)
+	began := h.now
+	h.later(took, func() incident.Event {
 		last := []evidence.Component{{Name: "system", State: 3}}
 		s := evidence.InstanceDiagnostics{Diagnostics: evidence.Reading[[]evidence.Component]{At: began, Value: last}}
-		s.Waits.At, s.Waits.Failure = began, w.Refusal(e.Query.VM.Name, e.Query.Instance)
-		b := evidence.Bundle{Started: began, Finished: w.now, Instances: map[string]evidence.InstanceDiagnostics{e.Query.Instance: s}}
-		return incident.ReadDone{At: incident.At(w.now), Incident: e.Incident, QueryID: e.QueryID, Bundle: &b}
+		s.Waits.At, s.Waits.Failure = began, h.Refusal(e.Query.VM.Name, e.Query.Instance)
+		b := evidence.Bundle{Started: began, Finished: h.now, Instances: map[string]evidence.InstanceDiagnostics{e.Query.Instance: s}}
+		return incident.ReadDone{At: incident.At(h.now), Incident: e.Incident, QueryID: e.QueryID, Bundle: &b}
 	})
 }
 
 // later delivers an event. A question is answered by the configuration with which it was asked.
-func (w *harness) later(d time.Duration, event func() incident.Event) {
-	asked := w.Config
-	w.queue = append(w.queue, timed{at: w.now.Add(d), event: func() incident.Event {
-		now := w.Config
-		defer func() { w.Config = now }()
-		w.Config = asked
+func (h *harness) later(d time.Duration, event func() incident.Event) {
+	asked := h.Config
+	h.queue = append(h.queue, timed{at: h.now.Add(d), event: func() incident.Event {
+		now := h.Config
+		defer func() { h.Config = now }()
+		h.Config = asked
 		return event()
 	}})
 }
 
 // change changes the world later, even if the receiver crashes.
-func (w *harness) change(d time.Duration, apply func()) {
-	w.queue = append(w.queue, timed{at: w.now.Add(d), apply: apply, alive: true})
+func (h *harness) change(d time.Duration, apply func()) {
+	h.queue = append(h.queue, timed{at: h.now.Add(d), apply: apply, alive: true})
 }
 
 // send simulates the network and the guest for one command.
-func (w *harness) send(e incident.Order) {
-	if w.now.After(e.NotAfter) {
-		w.t.Errorf("a command left after its read grew stale: %+v", e)
+func (h *harness) send(e incident.Order) {
+	if h.now.After(e.NotAfter) {
+		h.t.Errorf("a command left after its read grew stale: %+v", e)
 	}
 	answer := func(r remedy.Result) {
-		r.StartedAt, r.EndedAt = w.now, w.now
-		w.later(10*time.Millisecond, func() incident.Event {
-			return incident.Commanded{At: incident.At(w.now), Incident: e.Incident, Number: e.Number, Result: r}
+		r.StartedAt, r.EndedAt = h.now, h.now
+		h.later(10*time.Millisecond, func() incident.Event {
+			return incident.Commanded{At: incident.At(h.now), Incident: e.Incident, Number: e.Number, Result: r}
 		})
 	}
-	if w.dropSend {
-		w.dropSend = false
+	if h.dropSend {
+		h.dropSend = false
 		answer(remedy.Result{Sent: true, Unknown: true, Failure: string(dial.QueryTimeout)})
 		return
 	}
-	if w.keepSend {
-		w.keepSend = false
+	if h.keepSend {
+		h.keepSend = false
 		answer(remedy.Result{Failure: string(dial.Refused)})
 		return
 	}
-	if late := w.overdue; late > 0 {
-		w.overdue = 0
-		w.later(late, func() incident.Event {
-			return incident.Commanded{At: incident.At(w.now), Incident: e.Incident, Number: e.Number, Result: remedy.Result{Failure: remedy.Stale}}
+	if late := h.overdue; late > 0 {
+		h.overdue = 0
+		h.later(late, func() incident.Event {
+			return incident.Commanded{At: incident.At(h.now), Incident: e.Incident, Number: e.Number, Result: remedy.Result{Failure: remedy.Stale}}
 		})
 		return
 	}
-	w.commands = append(w.commands, e.Command)
-	if r, ok := w.refuse[e.Command.Method]; ok {
-		w.vms[e.Command.VM.Name].explain(w.now)
+	h.commands = append(h.commands, e.Command)
+	if r, ok := h.refuse[e.Command.Method]; ok {
+		h.vms[e.Command.VM.Name].explain(h.now)
 		answer(r)
 		return
 	}
 	key := fmt.Sprintf("%s/%d", e.Incident, e.Number)
-	if w.begun[key]++; w.begun[key] > 1 {
-		w.t.Errorf("action %s was sent %d times", key, w.begun[key])
+	if h.begun[key]++; h.begun[key] > 1 {
+		h.t.Errorf("action %s was sent %d times", key, h.begun[key])
 	}
-	m := w.vms[e.Command.VM.Name]
+	m := h.vms[e.Command.VM.Name]
 	if m.before != nil {
 		m.before(e.Command)
 	}
-	w.aimed(m, e.Command)
+	h.aimed(m, e.Command)
 	lost := remedy.Result{Sent: true, Unknown: true, Failure: string(dial.QueryTimeout)}
-	if w.Unreachable(e.Command) != dial.Answered {
+	if h.Unreachable(e.Command) != dial.Answered {
 		answer(lost)
 		return
 	}
-	code, job, ok := w.Execute(e.Command)
+	code, job, ok := h.Execute(e.Command)
 	if e.Command.Method == remedy.StartService && code == 0 {
-		w.change(w.Model.Spec.Profile.ServiceStart-time.Millisecond, func() { w.die(m, e.Command.Service) })
+		h.change(h.Model.Spec.Profile.ServiceStart-time.Millisecond, func() { h.die(m, e.Command.Service) })
 	}
 	switch {
-	case w.loseReply:
-		w.loseReply = false
+	case h.loseReply:
+		h.loseReply = false
 		answer(lost)
 	case !ok:
 		answer(remedy.Result{Failure: string(dial.Other)})
 	default:
-		answer(w.Answer(e.Command, code, job))
+		answer(h.Answer(e.Command, code, job))
 	}
 }
 
 // aimed fails the test if a command is for another group, VM or node than those of its VM.
-func (w *harness) aimed(m *machine, c remedy.Command) {
+func (h *harness) aimed(m *machine, c remedy.Command) {
 	s, _ := c.Method.Spec()
 	switch {
 	case c.Method == remedy.MoveGroup && (c.Group != m.Group || c.Node != c.To):
-		w.t.Errorf("move of %s sent to %s, want the group of %s moved by its destination %s", c.Group, c.Node, m.Name, c.To)
+		h.t.Errorf("move of %s sent to %s, want the group of %s moved by its destination %s", c.Group, c.Node, m.Name, c.To)
 	case s.Target == remedy.Host && (c.VMID != m.ID || c.Node != m.Owner):
-		w.t.Errorf("%s to %s on %s, want %s on %s", c.Method, c.VMID, c.Node, m.ID, m.Owner)
+		h.t.Errorf("%s to %s on %s, want %s on %s", c.Method, c.VMID, c.Node, m.ID, m.Owner)
 	}
 }
 
 // die ends a service that is starting, if its VM has an exit code for that.
-func (w *harness) die(m *machine, service string) {
+func (h *harness) die(m *machine, service string) {
 	if s := m.Service(service); m.dies != 0 && s.State == wmi.ServiceStartPending {
-		w.Model.Terminate(m.VM, s.PID)
+		h.Model.Terminate(m.VM, s.PID)
 		s.ExitCode = m.dies
-		m.explain(w.now)
+		m.explain(h.now)
 	}
 }
 
@@ -536,27 +536,27 @@ func (m *machine) explain(now time.Time) {
 }
 
 // inject starts a fault of the model.
-func (w *harness) inject(r model.Request) string {
-	w.t.Helper()
-	in, err := w.Model.Inject(r)
+func (h *harness) inject(r model.Request) string {
+	h.t.Helper()
+	in, err := h.Model.Inject(r)
 	if err != nil {
-		w.t.Fatalf("%+v: %v", r, err)
+		h.t.Fatalf("%+v: %v", r, err)
 	}
 	return in.ID
 }
 
 // outage starts or ends a disturbance of the receiver's view.
-func (w *harness) outage(k gateway.Outage, name string, on bool) {
+func (h *harness) outage(k gateway.Outage, name string, on bool) {
 	d := time.Duration(0)
 	if on {
 		d = 1000 * time.Hour
 	}
-	w.StartOutage(k, name, d)
+	h.StartOutage(k, name, d)
 }
 
 // lose sets whether a node does not answer, and is down according to the others. Its VMs run on.
-func (w *harness) lose(node string, on bool) {
-	n := w.Model.Node(node)
+func (h *harness) lose(node string, on bool) {
+	n := h.Model.Node(node)
 	n.Deaf, n.State = on, wmi.NodeUp
 	if on {
 		n.State = wmi.NodeDown
@@ -564,47 +564,47 @@ func (w *harness) lose(node string, on bool) {
 }
 
 // blind sets whether the guest of a VM answers the receiver's queries.
-func (w *harness) blind(vm string, on bool) { w.outage(gateway.BlindGuest, vm, on) }
+func (h *harness) blind(vm string, on bool) { h.outage(gateway.BlindGuest, vm, on) }
 
 // silence sets whether all alerts are silenced.
-func (w *harness) silence(on bool) {
-	for vm := range w.vms {
-		w.outage(gateway.Silence, vm, on)
+func (h *harness) silence(on bool) {
+	for vm := range h.vms {
+		h.outage(gateway.Silence, vm, on)
 	}
 }
 
 // atOnce does something in which services start or stop, without the time that it takes.
-func (w *harness) atOnce(do func()) {
-	usual := w.Model.Spec.Profile
-	w.Model.Spec.Profile.ServiceStart, w.Model.Spec.Profile.ServiceStop = 0, 0
+func (h *harness) atOnce(do func()) {
+	usual := h.Model.Spec.Profile
+	h.Model.Spec.Profile.ServiceStart, h.Model.Spec.Profile.ServiceStop = 0, 0
 	do()
-	w.Model.Spec.Profile = usual
-	w.Model.Advance(w.now)
+	h.Model.Spec.Profile = usual
+	h.Model.Advance(h.now)
 }
 
 // serve makes SQL Server work again: it ends a hang, or an operator starts the service. The alert stays active.
-func (w *harness) serve(vm string) {
-	m := w.vms[vm]
-	w.Model.Heal(m.problem)
+func (h *harness) serve(vm string) {
+	m := h.vms[vm]
+	h.Model.Heal(m.problem)
 	if m.service.State != wmi.ServiceRunning {
-		w.atOnce(func() {
+		h.atOnce(func() {
 			m.service.State = wmi.ServiceStopped // whatever it was about to do
-			w.Model.StartService(m.VM, m.service)
+			h.Model.StartService(m.VM, m.service)
 		})
 	}
 	m.run = m.sql.Started
 }
 
 // stall lets SQL Server accept connections without answering.
-func (w *harness) stall(vm string) {
-	w.vms[vm].problem = w.inject(model.Request{Fault: model.SQLHang, VM: vm})
+func (h *harness) stall(vm string) {
+	h.vms[vm].problem = h.inject(model.Request{Fault: model.SQLHang, VM: vm})
 }
 
 // crowd lets SQL Server hang under so many clients that its port refuses connections.
-func (w *harness) crowd(vm string) {
-	w.Busy = true
-	w.stall(vm)
-	w.vms[vm].sql.Since = w.now.Add(-3 * time.Second)
+func (h *harness) crowd(vm string) {
+	h.Busy = true
+	h.stall(vm)
+	h.vms[vm].sql.Since = h.now.Add(-3 * time.Second)
 }
 
 // hideLoad lets nodes not report how busy they are.
@@ -619,120 +619,120 @@ func hideLoad(nodes ...string) func(evidence.Query, *evidence.Snapshot) {
 }
 
 // starve takes all processor time of a node.
-func (w *harness) starve(node string) { w.inject(model.Request{Fault: model.HostStarved, Node: node}) }
+func (h *harness) starve(node string) { h.inject(model.Request{Fault: model.HostStarved, Node: node}) }
 
 // hangGuest makes a guest stop answering. A cluster that monitors it does not restart it in time.
-func (w *harness) hangGuest(vm string) {
-	monitored := w.Model.Spec.CheckHeartbeat
-	w.Model.Spec.CheckHeartbeat = false
-	w.vms[vm].problem = w.inject(model.Request{Fault: model.GuestHang, VM: vm})
-	w.Model.Spec.CheckHeartbeat = monitored
+func (h *harness) hangGuest(vm string) {
+	monitored := h.Model.Spec.CheckHeartbeat
+	h.Model.Spec.CheckHeartbeat = false
+	h.vms[vm].problem = h.inject(model.Request{Fault: model.GuestHang, VM: vm})
+	h.Model.Spec.CheckHeartbeat = monitored
 }
 
 // revive lets a guest that hangs answer again, with its SQL Server.
-func (w *harness) revive(m *machine) {
+func (h *harness) revive(m *machine) {
 	m.Guest, m.Heartbeat = model.GuestRunning, wmi.HeartbeatOK
-	w.serve(m.Name)
-	w.atOnce(func() { w.Model.StartService(m.VM, m.agent) })
+	h.serve(m.Name)
+	h.atOnce(func() { h.Model.StartService(m.VM, m.agent) })
 }
 
 // kill crashes SQL Server's process. If there is none, an operator has just started it.
-func (w *harness) kill(vm string) {
-	if w.vms[vm].service.State != wmi.ServiceRunning {
-		w.serve(vm)
+func (h *harness) kill(vm string) {
+	if h.vms[vm].service.State != wmi.ServiceRunning {
+		h.serve(vm)
 	}
-	w.inject(model.Request{Fault: model.ServiceCrash, VM: vm})
+	h.inject(model.Request{Fault: model.ServiceCrash, VM: vm})
 }
 
 // stopCleanly stops SQL Server as an administrator does. If it does not run, an operator has just started it.
-func (w *harness) stopCleanly(vm string) {
-	if w.vms[vm].service.State != wmi.ServiceRunning {
-		w.serve(vm)
+func (h *harness) stopCleanly(vm string) {
+	if h.vms[vm].service.State != wmi.ServiceRunning {
+		h.serve(vm)
 	}
-	w.atOnce(func() { w.inject(model.Request{Fault: model.ServiceStop, VM: vm}) })
+	h.atOnce(func() { h.inject(model.Request{Fault: model.ServiceStop, VM: vm}) })
 }
 
 // alert activates or resolves the alert of a VM, without a notification.
-func (w *harness) alert(vm string, on bool) {
-	m := w.vms[vm]
+func (h *harness) alert(vm string, on bool) {
+	m := h.vms[vm]
 	switch {
 	case on && m.alertAt.IsZero():
-		m.alertAt = w.now
+		m.alertAt = h.now
 	case !on:
 		m.alertAt = time.Time{}
 	}
 }
 
 // notify delivers a notification about a VM's alert.
-func (w *harness) notify(vm string, fault evidence.Fault, instance string, firing bool, startsAt time.Time) {
+func (h *harness) notify(vm string, fault evidence.Fault, instance string, firing bool, startsAt time.Time) {
 	labels := map[string]string{
 		"alertname": "Hypervigil" + string(fault), "cluster": clusterName, "vm": vm, "sql_instance": instance,
 		"fault": string(fault), "severity": "critical", "hypervigil": "act",
 	}
-	w.step(incident.Notified{At: incident.At(w.now), Alerts: []incident.NotifiedAlert{{Firing: firing, Labels: labels, StartsAt: startsAt}}})
+	h.step(incident.Notified{At: incident.At(h.now), Alerts: []incident.NotifiedAlert{{Firing: firing, Labels: labels, StartsAt: startsAt}}})
 }
 
 // fire activates an alert and delivers its notification.
-func (w *harness) fire(vm string, fault evidence.Fault) {
-	w.alert(vm, true)
+func (h *harness) fire(vm string, fault evidence.Fault) {
+	h.alert(vm, true)
 	instance := "MSSQLSERVER"
 	if fault == evidence.Host || fault == evidence.Guest || fault == evidence.Network {
 		instance = evidence.NoInstance
 	}
-	w.notify(vm, fault, instance, true, w.vms[vm].alertAt)
+	h.notify(vm, fault, instance, true, h.vms[vm].alertAt)
 }
 
 // advance lets time pass.
-func (w *harness) advance(d time.Duration) {
-	end := w.now.Add(d)
+func (h *harness) advance(d time.Duration) {
+	end := h.now.Add(d)
 	for {
 		next, at := -1, end
-		for n, q := range w.queue {
+		for n, q := range h.queue {
 			if !q.at.After(at) && (next < 0 || q.at.Before(at)) {
 				next, at = n, q.at
 			}
 		}
-		if change, ok := w.Model.Next(); ok && change.Before(at) && (w.wake.IsZero() || change.Before(w.wake)) &&
-			(w.polls == nil || change.Before(w.poll)) {
-			w.pass(change)
+		if change, ok := h.Model.Next(); ok && change.Before(at) && (h.wake.IsZero() || change.Before(h.wake)) &&
+			(h.polls == nil || change.Before(h.poll)) {
+			h.pass(change)
 			continue
 		}
-		if w.polls != nil && w.poll.Before(at) && (w.wake.IsZero() || !w.wake.Before(w.poll)) {
-			w.pass(w.poll)
-			w.background()
+		if h.polls != nil && h.poll.Before(at) && (h.wake.IsZero() || !h.wake.Before(h.poll)) {
+			h.pass(h.poll)
+			h.background()
 			continue
 		}
-		if !w.wake.IsZero() && w.wake.Before(at) {
-			wake := w.wake
-			w.wake = time.Time{}
-			w.pass(wake)
-			w.step(incident.Ticked{At: incident.At(w.now)})
+		if !h.wake.IsZero() && h.wake.Before(at) {
+			wake := h.wake
+			h.wake = time.Time{}
+			h.pass(wake)
+			h.step(incident.Ticked{At: incident.At(h.now)})
 			continue
 		}
 		if next < 0 {
-			w.pass(end)
+			h.pass(end)
 			return
 		}
-		q := w.queue[next]
-		w.queue = slices.Delete(w.queue, next, next+1)
-		w.pass(q.at)
+		q := h.queue[next]
+		h.queue = slices.Delete(h.queue, next, next+1)
+		h.pass(q.at)
 		if q.apply != nil {
 			q.apply()
 		}
 		if q.event != nil {
-			w.step(q.event())
+			h.step(q.event())
 		}
 	}
 }
 
 // background starts the background readings that are due.
-func (w *harness) background() {
-	due, next := w.polls.Due(&w.state, w.now)
+func (h *harness) background() {
+	due, next := h.polls.Due(&h.state, h.now)
 	if next.IsZero() {
-		next = w.now.Add(time.Hour)
+		next = h.now.Add(time.Hour)
 	}
-	w.poll = next
-	w.carryOut(due)
+	h.poll = next
+	h.carryOut(due)
 }
 
 func later(a, b time.Time) time.Time {
@@ -752,44 +752,44 @@ func readyHarness(t testing.TB) *harness {
 
 // latch makes a start of SQL Server in SQL01 fail, so that automatic recovery of the VM is off. Then somebody starts SQL
 // Server.
-func (w *harness) latch() {
-	w.t.Helper()
-	w.kill("SQL01")
-	w.dropSend = true
-	w.fire("SQL01", evidence.Service)
-	w.advance(time.Minute)
-	w.serve("SQL01")
-	w.alert("SQL01", false)
+func (h *harness) latch() {
+	h.t.Helper()
+	h.kill("SQL01")
+	h.dropSend = true
+	h.fire("SQL01", evidence.Service)
+	h.advance(time.Minute)
+	h.serve("SQL01")
+	h.alert("SQL01", false)
 }
 
 // warm lets time pass until the receiver is ready.
-func (w *harness) warm() {
-	w.t.Helper()
-	w.advance(65 * time.Second)
-	if missing := w.state.Ready(w.now); len(missing) > 0 {
-		w.t.Fatalf("not ready: %v", missing)
+func (h *harness) warm() {
+	h.t.Helper()
+	h.advance(65 * time.Second)
+	if missing := h.state.Ready(h.now); len(missing) > 0 {
+		h.t.Fatalf("not ready: %v", missing)
 	}
 }
 
 // round returns the readings of a snapshot.
-func (w *harness) round(q evidence.Query) evidence.Snapshot {
-	m := w.vms[q.VM.Name]
+func (h *harness) round(q evidence.Query) evidence.Snapshot {
+	m := h.vms[q.VM.Name]
 	if slices.Contains(q.Fields, evidence.FieldStartErrors) && (q.Service == "" || q.EventsSince.IsZero()) {
-		w.t.Errorf("start errors of service %q since %s are asked for", q.Service, q.EventsSince)
+		h.t.Errorf("start errors of service %q since %s are asked for", q.Service, q.EventsSince)
 	}
-	r := w.Read(q, w.now)
-	r.Started = w.now.Add(-20 * time.Millisecond)
+	r := h.Read(q, h.now)
+	r.Started = h.now.Add(-20 * time.Millisecond)
 	r.Login.Value.Databases = m.states(r.Login.Value.Databases)
-	if w.now.Before(m.searched) {
-		r.StopEvents = evidence.Reading[[]wmi.Event]{At: w.now, Failure: dial.QueryTimeout}
+	if h.now.Before(m.searched) {
+		r.StopEvents = evidence.Reading[[]wmi.Event]{At: h.now, Failure: dial.QueryTimeout}
 	}
-	if q.Last != "" && w.slow > q.LimitOf(evidence.FromHosts) {
+	if q.Last != "" && h.slow > q.LimitOf(evidence.FromHosts) {
 		for n := range r.Views {
-			r.Views[n] = evidence.Reading[wmi.View]{At: w.now, Failure: dial.QueryTimeout}
+			r.Views[n] = evidence.Reading[wmi.View]{At: h.now, Failure: dial.QueryTimeout}
 		}
 	}
-	if w.edit != nil {
-		w.edit(q, &r)
+	if h.edit != nil {
+		h.edit(q, &r)
 	}
 	return r
 }
@@ -803,35 +803,35 @@ func (m *machine) states(databases map[string]string) map[string]string {
 }
 
 // vitals are the background readings.
-func (w *harness) vitals(q evidence.Query) evidence.VMStats {
-	v := w.Vitals(q)
-	if !w.counted {
-		v.Disks = evidence.Reading[wmi.DiskIO]{At: w.now, Failure: dial.Other, Detail: "no counters"}
+func (h *harness) vitals(q evidence.Query) evidence.VMStats {
+	v := h.Vitals(q)
+	if !h.counted {
+		v.Disks = evidence.Reading[wmi.DiskIO]{At: h.now, Failure: dial.Other, Detail: "no counters"}
 	}
 	return v
 }
 
 // identity verifies the names of a VM.
-func (w *harness) identity(id evidence.VM) evidence.Identity {
-	p := w.Identity(id)
+func (h *harness) identity(id evidence.VM) evidence.Identity {
+	p := h.Identity(id)
 	for instance, b := range p.Baseline {
-		b.Databases = w.vms[id.Name].states(b.Databases)
+		b.Databases = h.vms[id.Name].states(b.Databases)
 		p.Baseline[instance] = b
 	}
 	return p
 }
 
 // only is the single incident of a VM and class.
-func (w *harness) only(vm string, fault evidence.Fault) incident.Incident {
-	w.t.Helper()
+func (h *harness) only(vm string, fault evidence.Fault) incident.Incident {
+	h.t.Helper()
 	var found []incident.Incident
-	for i := range w.state.Incidents.All() {
+	for i := range h.state.Incidents.All() {
 		if i.VM.Name == vm && i.Fault == fault {
 			found = append(found, i)
 		}
 	}
 	if len(found) != 1 {
-		w.t.Fatalf("%d incidents of fault %s on %s, want 1", len(found), fault, vm)
+		h.t.Fatalf("%d incidents of fault %s on %s, want 1", len(found), fault, vm)
 	}
 	return found[0]
 }
@@ -846,18 +846,18 @@ func verdict(i incident.Incident, id string) guard.Verdict {
 	return guard.Verdict{}
 }
 
-func (w *harness) methods() []string {
+func (h *harness) methods() []string {
 	var names []string
-	for _, c := range w.commands {
+	for _, c := range h.commands {
 		names = append(names, string(c.Method)+" "+c.Service)
 	}
 	return names
 }
 
 // attempts lists the actions that were begun on a VM.
-func attempts(w *harness, vm string) []guard.Attempt {
+func attempts(h *harness, vm string) []guard.Attempt {
 	var list []guard.Attempt
-	for i := range w.state.Incidents.All() {
+	for i := range h.state.Incidents.All() {
 		if i.VM.Name == vm {
 			list = append(list, i.Attempts...)
 		}
@@ -866,25 +866,25 @@ func attempts(w *harness, vm string) []guard.Attempt {
 }
 
 // latched is the incident that blocks the recovery of a VM.
-func latched(w *harness, vm string) string {
-	return w.state.Incidents.Latched(evidence.VM{Cluster: clusterName, Name: vm})
+func latched(h *harness, vm string) string {
+	return h.state.Incidents.Latched(evidence.VM{Cluster: clusterName, Name: vm})
 }
 
-func vmOf(w *harness, id evidence.VM) incident.VM {
-	w.t.Helper()
-	vm, ok := w.state.VMs.Get(id)
+func vmOf(h *harness, id evidence.VM) incident.VM {
+	h.t.Helper()
+	vm, ok := h.state.VMs.Get(id)
 	if !ok {
-		w.t.Fatalf("%s is not known", id)
+		h.t.Fatalf("%s is not known", id)
 	}
 	return vm
 }
 
 // incidentOf is the incident with an id.
-func incidentOf(w *harness, id string) incident.Incident {
-	w.t.Helper()
-	i, ok := w.state.Incidents.Get(id)
+func incidentOf(h *harness, id string) incident.Incident {
+	h.t.Helper()
+	i, ok := h.state.Incidents.Get(id)
 	if !ok {
-		w.t.Fatalf("there is no incident %s", id)
+		h.t.Fatalf("there is no incident %s", id)
 	}
 	return i
 }

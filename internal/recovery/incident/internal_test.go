@@ -15,12 +15,12 @@ import (
 )
 
 // sicken makes SQL Server report an error of a component; it still accepts logins.
-func (w *harness) sicken(vm, component string) {
-	m := w.vms[vm]
-	w.Model.Heal(m.problem)
+func (h *harness) sicken(vm, component string) {
+	m := h.vms[vm]
+	h.Model.Heal(m.problem)
 	if component != "" {
-		m.problem = w.inject(model.Request{Fault: model.SQLInternal, VM: vm, Component: component})
-		w.Sicken(m.sql)
+		m.problem = h.inject(model.Request{Fault: model.SQLInternal, VM: vm, Component: component})
+		h.Sicken(m.sql)
 	}
 }
 
@@ -42,12 +42,12 @@ func TestAnInternalError(t *testing.T) {
 		"no level is named":     {actPolicy, "system", nil, nil, incident.Reported, "its internal_level is 0"},
 		"above the level":       {actPolicy + "      internal_level: 3\n", "resource", nil, nil, incident.Reported, "up to level 3, but that of component resource has level 4"},
 		"only observed":         {"      mode: observe\n      internal_level: 5\n", "query_processing", nil, nil, incident.Reported, "does not allow restart_service"},
-		"it does not tell":      {actPolicy + "      internal_level: 5\n", "", func(w *harness) { w.outage(gateway.BlindSQL, "SQL01", true) }, nil, incident.Refused, "cannot read the health report"},
-		"the alert was wrong":   {actPolicy + "      internal_level: 5\n", "", func(w *harness) { w.change(time.Minute, func() { w.alert("SQL01", false) }) }, nil, incident.Healed, "recovered by itself"},
-		"much would be undone":  {actPolicy + "      internal_level: 5\n", "system", func(w *harness) { w.vms["SQL01"].sql.Open = w.now.Add(-time.Hour) }, nil, incident.Proposed, "G36"},
-		"it comes down to it":   {actPolicy + "      internal_level: 3\n", "resource", func(w *harness) { w.change(2*time.Minute, func() { w.sicken("SQL01", "system") }) }, restart, incident.Healed, "Recovered by Hypervigil"},
-		"it does not help":      {actPolicy + "      internal_level: 3\n", "system", func(w *harness) { w.change(90*time.Second, func() { w.sicken("SQL01", "system") }) }, restart, incident.Escalated, "component system."},
-		"its guest is not read": {actPolicy + "      internal_level: 3\n", "system", func(w *harness) { w.blind("SQL01", true) }, nil, incident.Refused, "cannot read the state"},
+		"it does not tell":      {actPolicy + "      internal_level: 5\n", "", func(h *harness) { h.outage(gateway.BlindSQL, "SQL01", true) }, nil, incident.Refused, "cannot read the health report"},
+		"the alert was wrong":   {actPolicy + "      internal_level: 5\n", "", func(h *harness) { h.change(time.Minute, func() { h.alert("SQL01", false) }) }, nil, incident.Healed, "recovered by itself"},
+		"much would be undone":  {actPolicy + "      internal_level: 5\n", "system", func(h *harness) { h.vms["SQL01"].sql.Open = h.now.Add(-time.Hour) }, nil, incident.Proposed, "G36"},
+		"it comes down to it":   {actPolicy + "      internal_level: 3\n", "resource", func(h *harness) { h.change(2*time.Minute, func() { h.sicken("SQL01", "system") }) }, restart, incident.Healed, "Recovered by Hypervigil"},
+		"it does not help":      {actPolicy + "      internal_level: 3\n", "system", func(h *harness) { h.change(90*time.Second, func() { h.sicken("SQL01", "system") }) }, restart, incident.Escalated, "component system."},
+		"its guest is not read": {actPolicy + "      internal_level: 3\n", "system", func(h *harness) { h.blind("SQL01", true) }, nil, incident.Refused, "cannot read the state"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

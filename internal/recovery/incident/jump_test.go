@@ -12,10 +12,10 @@ import (
 const farAhead = 55 * 24 * time.Hour
 
 // jump lets the receiver's clock jump.
-func (w *harness) jump(by time.Duration) {
-	w.now = w.now.Add(by)
-	w.step(incident.ClockJumped{At: incident.At(w.now), By: by})
-	w.step(incident.Ticked{At: incident.At(w.now)})
+func (h *harness) jump(by time.Duration) {
+	h.now = h.now.Add(by)
+	h.step(incident.ClockJumped{At: incident.At(h.now), By: by})
+	h.step(incident.Ticked{At: incident.At(h.now)})
 }
 
 // braked has a cool-down of SQL01, and a pause of SQL02 for a week.
@@ -31,13 +31,13 @@ func braked(t *testing.T) *harness {
 }
 
 // left is how long the pause still lasts, and how long ago the action on SQL01 ended.
-func left(w *harness) (pause, action time.Duration) {
-	w.t.Helper()
-	past := attempts(w, "SQL01")
+func left(h *harness) (pause, action time.Duration) {
+	h.t.Helper()
+	past := attempts(h, "SQL01")
 	if len(past) != 1 {
-		w.t.Fatalf("%d actions count for the limits of SQL01, want 1", len(past))
+		h.t.Fatalf("%d actions count for the limits of SQL01, want 1", len(past))
 	}
-	return w.state.Pauses["week"].Expires.Sub(w.now), w.now.Sub(past[0].Ended)
+	return h.state.Pauses["week"].Expires.Sub(h.now), h.now.Sub(past[0].Ended)
 }
 
 func TestBrakesKeepTheirTimeOverJumps(t *testing.T) {

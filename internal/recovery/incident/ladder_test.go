@@ -13,19 +13,19 @@ import (
 )
 
 // ladders are the ways in which a receiver can get a changed ladder.
-func ladders() map[string]func(w *harness, fault evidence.Fault, rungs ...string) {
-	change := func(w *harness, fault evidence.Fault, rungs []string) *config.Config {
-		cfg, p := *w.Config, *w.Config.Receiver.Policies["standard"]
+func ladders() map[string]func(h *harness, fault evidence.Fault, rungs ...string) {
+	change := func(h *harness, fault evidence.Fault, rungs []string) *config.Config {
+		cfg, p := *h.Config, *h.Config.Receiver.Policies["standard"]
 		p.Ladders = maps.Clone(p.Ladders)
 		p.Ladders[string(fault)] = rungs
 		cfg.Receiver.Policies = map[string]*config.Policy{"standard": &p}
 		return &cfg
 	}
 	return map[string]func(*harness, evidence.Fault, ...string){
-		"by a reload": func(w *harness, fault evidence.Fault, rungs ...string) { w.configure(change(w, fault, rungs)) },
-		"by a restart": func(w *harness, fault evidence.Fault, rungs ...string) {
-			w.Config = change(w, fault, rungs)
-			w.crash(time.Second)
+		"by a reload": func(h *harness, fault evidence.Fault, rungs ...string) { h.configure(change(h, fault, rungs)) },
+		"by a restart": func(h *harness, fault evidence.Fault, rungs ...string) {
+			h.Config = change(h, fault, rungs)
+			h.crash(time.Second)
 		},
 	}
 }

@@ -38,8 +38,8 @@ const headKey = "head"
 func NewLedger(since time.Time) Put { return Put{Key: headKey, Value: since.UTC()} }
 
 // Answered is the record of a ledger that has lost nothing, or whose loss is known, once the file with the head exists.
-func (b HeadFile) Answered() Effect {
-	if b.Shared {
+func (h HeadFile) Answered() Effect {
+	if h.Shared {
 		return Delete{Key: headKey}
 	}
 	return Put{Key: headKey, Value: time.Time{}}
@@ -48,7 +48,7 @@ func (b HeadFile) Answered() Effect {
 // Lost compares the records of a ledger, in the order of their keys, with what is beside it. lacks says what the ledger has lost, or why that
 // is unknown; it is empty if the ledger has lost nothing. newSince is when the ledger was new, if only others can know whether there was an
 // earlier one, and zero otherwise.
-func (b HeadFile) Lost(records []Record, now time.Time) (newSince time.Time, lacks string) {
+func (h HeadFile) Lost(records []Record, now time.Time) (newSince time.Time, lacks string) {
 	newest, same, empty, expected := Record{}, Record{}, true, false
 	for _, r := range records {
 		switch {
@@ -58,7 +58,7 @@ func (b HeadFile) Lost(records []Record, now time.Time) (newSince time.Time, lac
 			expected = json.Unmarshal(r.Value, &newSince) != nil || newSince.IsZero()
 		case strings.HasPrefix(r.Key, ledger.Prefix("audit")):
 			newest = r
-			if r.Key == audit.Key(b.Head.Sequence) {
+			if r.Key == audit.Key(h.Head.Sequence) {
 				same = r
 			}
 		}
@@ -68,33 +68,33 @@ func (b HeadFile) Lost(records []Record, now time.Time) (newSince time.Time, lac
 		newSince = now
 	}
 	switch {
-	case b.Problem != "":
-		lacks = fmt.Sprintf("the ledger may be an old copy or a new one: the file %s, which would show it, cannot be read (%s)", b.File, b.Problem)
-	case b.Head.Sequence == 0 && expected && !b.Shared:
-		lacks = fmt.Sprintf("the ledger may be an old copy: the file %s, which would show it, is missing", b.File)
-	case b.Head.Sequence == 0:
+	case h.Problem != "":
+		lacks = fmt.Sprintf("the ledger may be an old copy or a new one: the file %s, which would show it, cannot be read (%s)", h.File, h.Problem)
+	case h.Head.Sequence == 0 && expected && !h.Shared:
+		lacks = fmt.Sprintf("the ledger may be an old copy: the file %s, which would show it, is missing", h.File)
+	case h.Head.Sequence == 0:
 	case empty:
-		lacks = fmt.Sprintf("the ledger is new, but this receiver had one with %d audit entries", b.Head.Sequence)
-	case newest.Key < audit.Key(b.Head.Sequence):
+		lacks = fmt.Sprintf("the ledger is new, but this receiver had one with %d audit entries", h.Head.Sequence)
+	case newest.Key < audit.Key(h.Head.Sequence):
 		lacks = "the ledger is an old copy, whose last audit entries are missing"
 	case same.Key != "":
-		if _, hash, err := audit.Parse(same.Value); err == nil && hash != b.Head.Hash {
-			lacks = fmt.Sprintf("the ledger is not the one that this receiver had: audit entry %d differs", b.Head.Sequence)
+		if _, hash, err := audit.Parse(same.Value); err == nil && hash != h.Head.Hash {
+			lacks = fmt.Sprintf("the ledger is not the one that this receiver had: audit entry %d differs", h.Head.Sequence)
 		}
 	}
-	if lacks != "" && b.Head.Sequence > 0 && slices.ContainsFunc(records, b.noticed) || mutantIgnores("loss") {
+	if lacks != "" && h.Head.Sequence > 0 && slices.ContainsFunc(records, h.noticed) || mutantIgnores("loss") {
 		lacks = "" // by another receiver, which had a newer head
 	}
 	return newSince, lacks
 }
 
 // noticed reports whether a record is another receiver's audit entry about the pause after a loss, and newer than the head.
-func (b HeadFile) noticed(r Record) bool {
+func (h HeadFile) noticed(r Record) bool {
 	if !strings.HasPrefix(r.Key, ledger.Prefix("audit")) {
 		return false
 	}
 	e, _, err := audit.Parse(r.Value)
-	return err == nil && e.Event == "paused" && e.By == lossOwner && e.Epoch != b.Head.Epoch && e.At.After(b.Head.At)
+	return err == nil && e.Event == "paused" && e.By == lossOwner && e.Epoch != h.Head.Epoch && e.At.After(h.Head.At)
 }
 
 // The pause after a loss. It outlasts a clock that was wrong when it began.

@@ -17,26 +17,26 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 )
 
-func (w *harness) maintain(d time.Duration, node string, vms ...string) {
-	w.step(incident.MaintenanceStarted{
-		At: incident.At(w.now), ID: "M", Scope: incident.MaintenanceScope{Cluster: clusterName, Node: node, VMs: vms}, By: "ada", Reason: "updates", For: d,
+func (h *harness) maintain(d time.Duration, node string, vms ...string) {
+	h.step(incident.MaintenanceStarted{
+		At: incident.At(h.now), ID: "M", Scope: incident.MaintenanceScope{Cluster: clusterName, Node: node, VMs: vms}, By: "ada", Reason: "updates", For: d,
 	})
 }
 
 // finish ends the maintenance and returns its outcome.
-func (w *harness) finish() incident.Outcome {
-	w.t.Helper()
-	w.step(incident.MaintenanceEnded{At: incident.At(w.now), ID: "M", By: "ada"})
-	w.advance(20 * time.Second)
-	o := w.state.Maintenance("M").Outcome
+func (h *harness) finish() incident.Outcome {
+	h.t.Helper()
+	h.step(incident.MaintenanceEnded{At: incident.At(h.now), ID: "M", By: "ada"})
+	h.advance(20 * time.Second)
+	o := h.state.Maintenance("M").Outcome
 	if o == nil {
-		w.t.Fatal("no outcome 20 s after the end")
+		h.t.Fatal("no outcome 20 s after the end")
 	}
 	return *o
 }
 
-func (w *harness) covered(node, vm string) bool {
-	_, in := w.state.InMaintenance(incident.Maintained{Cluster: clusterName, Node: node, VM: vm}, w.now)
+func (h *harness) covered(node, vm string) bool {
+	_, in := h.state.InMaintenance(incident.Maintained{Cluster: clusterName, Node: node, VM: vm}, h.now)
 	return in
 }
 
@@ -119,45 +119,45 @@ func TestTheEndOfAMaintenanceNamesWhatIsNotAsBefore(t *testing.T) {
 	}{
 		"nothing happens": {},
 		"a guest restarts, and the SQL Server of another": {
-			during: func(w *harness) {
-				w.inject(model.Request{Fault: model.GuestRestart, VM: "SQL02"})
-				w.kill("SQL03")
-				w.advance(time.Second)
-				w.Model.StartService(w.vms["SQL03"].VM, w.vms["SQL03"].service)
+			during: func(h *harness) {
+				h.inject(model.Request{Fault: model.GuestRestart, VM: "SQL02"})
+				h.kill("SQL03")
+				h.advance(time.Second)
+				h.Model.StartService(h.vms["SQL03"].VM, h.vms["SQL03"].service)
 			},
 			want: incident.Outcome{Restarted: []string{"SQL02", "SQL Server on SQL03"}},
 		},
 		"SQL Server stays down": {
-			during: func(w *harness) { w.stopCleanly("SQL04") },
+			during: func(h *harness) { h.stopCleanly("SQL04") },
 			want:   incident.Outcome{Problems: []string{"SQL Server on SQL04 is down."}},
 		},
 		"Agent stops, and later proofs take that for normal": {
-			during: func(w *harness) { w.vms["SQL02"].agent.State = wmi.ServiceStopped },
+			during: func(h *harness) { h.vms["SQL02"].agent.State = wmi.ServiceStopped },
 			want:   incident.Outcome{Problems: []string{"SQL Server Agent (SQLSERVERAGENT) on SQL02 is stopped."}},
 		},
-		"Agent was stopped before": {before: func(w *harness) { w.vms["SQL02"].agent.State = wmi.ServiceStopped }},
+		"Agent was stopped before": {before: func(h *harness) { h.vms["SQL02"].agent.State = wmi.ServiceStopped }},
 		"a database gets worse, and another was offline before": {
-			during: func(w *harness) { w.vms["SQL03"].databases["sales"] = "RECOVERY_PENDING" },
+			during: func(h *harness) { h.vms["SQL03"].databases["sales"] = "RECOVERY_PENDING" },
 			want:   incident.Outcome{Problems: []string{"Database sales of SQL Server on SQL03 is RECOVERY_PENDING; it was ONLINE."}},
 		},
 		"SQL Server was down before": {
-			before: func(w *harness) { w.stopCleanly("SQL04") },
+			before: func(h *harness) { h.stopCleanly("SQL04") },
 			want:   incident.Outcome{Notes: []string{"SQL Server on SQL04 is down, as it was before."}},
 		},
 		"a service stops": {
-			during: func(w *harness) { w.inject(model.Request{Fault: model.WebStop, VM: "SQL01", Instance: "W3SVC"}) },
+			during: func(h *harness) { h.inject(model.Request{Fault: model.WebStop, VM: "SQL01", Instance: "W3SVC"}) },
 			want:   incident.Outcome{Problems: []string{"Service W3SVC on SQL01 is down."}},
 		},
 		"a guest cannot be read": {
-			during: func(w *harness) { w.outage(gateway.BlindGuest, "SQL02", true) },
+			during: func(h *harness) { h.outage(gateway.BlindGuest, "SQL02", true) },
 			want:   incident.Outcome{Problems: []string{"SQL Server on SQL02 accepts logins, but its services and databases could not be read."}},
 		},
 		"a replica is suspended": {
-			during: func(w *harness) { w.Model.AvailabilityGroups[0].Faults["SQL03/MSSQLSERVER"] = model.ReplicaSuspended },
+			during: func(h *harness) { h.Model.AvailabilityGroups[0].Faults["SQL03/MSSQLSERVER"] = model.ReplicaSuspended },
 			want:   incident.Outcome{Problems: []string{"The replica of AG1 on SQL03 is not healthy; it was healthy."}},
 		},
 		"a group fails over": {
-			during: func(w *harness) { w.Model.AvailabilityGroups[0].Primary = "SQL03/MSSQLSERVER" },
+			during: func(h *harness) { h.Model.AvailabilityGroups[0].Primary = "SQL03/MSSQLSERVER" },
 			want:   incident.Outcome{Notes: []string{"AG1 has failed over to SQL03."}},
 		},
 	} {

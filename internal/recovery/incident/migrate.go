@@ -38,7 +38,7 @@ type machineOf2 struct {
 // claimed is the state of an action that was about to be sent.
 const claimed CommandState = "CLAIMED"
 
-func (o *schema2) command(r Record) error {
+func (s *schema2) command(r Record) error {
 	var a CommandRecord
 	if err := json.Unmarshal(r.Value, &a); err != nil {
 		return err
@@ -49,11 +49,11 @@ func (o *schema2) command(r Record) error {
 	if id, err := names(r.Key, 3); err != nil || id[1] != string(a.Rung) || id[2] != fmt.Sprintf("%03d", a.Number) {
 		return fmt.Errorf("it belongs to action %d of rung %q", a.Number, a.Rung)
 	}
-	o.commands[r.Key] = a
+	s.commands[r.Key] = a
 	return nil
 }
 
-func (o *schema2) notification(r Record) error {
+func (s *schema2) notification(r Record) error {
 	var n struct {
 		Alerts []struct {
 			Status      string            `json:"status"`
@@ -66,16 +66,16 @@ func (o *schema2) notification(r Record) error {
 		return err
 	}
 	for _, a := range n.Alerts {
-		o.alerts = append(o.alerts, NotifiedAlert{
+		s.alerts = append(s.alerts, NotifiedAlert{
 			Firing: a.Status == "firing",
 			Labels: a.Labels, StartsAt: a.StartsAt, Fingerprint: a.Fingerprint,
 		})
 	}
-	o.spent = append(o.spent, r.Key)
+	s.spent = append(s.spent, r.Key)
 	return nil
 }
 
-func (o *schema2) machine(r Record, vm evidence.VM) error {
+func (s *schema2) machine(r Record, vm evidence.VM) error {
 	m := machineOf2{vm: vm}
 	if err := json.Unmarshal(r.Value, &m); err != nil {
 		return err
@@ -86,7 +86,7 @@ func (o *schema2) machine(r Record, vm evidence.VM) error {
 		}
 	}
 	if len(m.Past) > 0 || m.Latched != "" {
-		o.machines = append(o.machines, m)
+		s.machines = append(s.machines, m)
 	}
 	return nil
 }

@@ -15,20 +15,20 @@ import (
 )
 
 // occupy lets a move of a VM wait, because another live migration from its node begins right before.
-func (w *harness) occupy(m *machine, d time.Duration) {
+func (h *harness) occupy(m *machine, d time.Duration) {
 	m.before = func(c remedy.Command) {
 		if c.Method == remedy.MoveGroup {
-			other := w.vms["SQL04"]
+			other := h.vms["SQL04"]
 			other.NextMove.Takes = d
-			w.Model.MoveGroup(other.VM, "HV3", wmi.VMLiveMigration, 0)
+			h.Model.MoveGroup(other.VM, "HV3", wmi.VMLiveMigration, 0)
 		}
 	}
 }
 
 // enlarge gives a VM much memory.
-func (w *harness) enlarge(m *machine) {
+func (h *harness) enlarge(m *machine) {
 	m.Memory = 256 << 30
-	for _, n := range w.Model.Nodes {
+	for _, n := range h.Model.Nodes {
 		n.Spare += 512 << 30
 	}
 }
@@ -44,21 +44,21 @@ func TestALiveMigrationIsGivenItsTime(t *testing.T) {
 		phase incident.Phase
 		says  string
 	}{
-		"it waits for its turn": {func(w *harness, m *machine) { w.occupy(m, 20*time.Minute) }, []string{move}, incident.Healed, "live_migrate"},
-		"its answer was lost, and it waits": {func(w *harness, m *machine) {
-			w.occupy(m, 20*time.Minute)
-			w.loseReply = true
+		"it waits for its turn": {func(h *harness, m *machine) { h.occupy(m, 20*time.Minute) }, []string{move}, incident.Healed, "live_migrate"},
+		"its answer was lost, and it waits": {func(h *harness, m *machine) {
+			h.occupy(m, 20*time.Minute)
+			h.loseReply = true
 		}, []string{move}, incident.Healed, "live_migrate"},
-		"its turn never comes": {func(w *harness, m *machine) { w.occupy(m, 3*time.Hour) }, []string{move, cancel}, incident.Escalated, "did not leave HV1"},
-		"much memory":          {func(w *harness, m *machine) { w.enlarge(m); m.NextMove.Takes = time.Hour }, []string{move}, incident.Healed, "live_migrate"},
+		"its turn never comes": {func(h *harness, m *machine) { h.occupy(m, 3*time.Hour) }, []string{move, cancel}, incident.Escalated, "did not leave HV1"},
+		"much memory":          {func(h *harness, m *machine) { h.enlarge(m); m.NextMove.Takes = time.Hour }, []string{move}, incident.Healed, "live_migrate"},
 		"slow, and it goes on": {func(_ *harness, m *machine) {
 			m.NextMove.Takes = 40 * time.Minute
 		}, []string{move}, incident.Healed, "live_migrate"},
 		"stuck": {func(_ *harness, m *machine) { m.NextMove.Stuck = true }, []string{move, cancel}, incident.Escalated, "did not leave HV1"},
-		"stuck, and not always read": {func(w *harness, m *machine) {
+		"stuck, and not always read": {func(h *harness, m *machine) {
 			reads := 0
 			m.NextMove.Stuck = true
-			w.edit = func(_ evidence.Query, r *evidence.Snapshot) {
+			h.edit = func(_ evidence.Query, r *evidence.Snapshot) {
 				if r.Migrated.Known() {
 					reads++
 					r.Migrated.Value = uint16(7 * (reads / 40 % 2))
@@ -145,8 +145,8 @@ func TestAnAdministratorsMoveIsNotCancelled(t *testing.T) {
 func TestNobodyWaitsForALongLiveMigration(t *testing.T) {
 	t.Parallel()
 	for name, set := range map[string]func(*harness, *machine){
-		"it waits for its turn": func(w *harness, m *machine) { w.occupy(m, time.Hour) },
-		"it takes long":         func(w *harness, m *machine) { w.enlarge(m); m.NextMove.Takes = time.Hour },
+		"it waits for its turn": func(h *harness, m *machine) { h.occupy(m, time.Hour) },
+		"it takes long":         func(h *harness, m *machine) { h.enlarge(m); m.NextMove.Takes = time.Hour },
 	} {
 		w := newHarness(t, actPolicy+"      rungs: {live_migrate: act}\n")
 		w.warm()

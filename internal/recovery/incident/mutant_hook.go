@@ -8,11 +8,11 @@ import (
 
 // mutantSends sends a command of unknown result again: one whose answer was lost (G25), or that was being sent during a crash
 // (G27).
-func (st *stepper) mutantSends(id string, i *Incident, a *CommandRecord) bool {
+func (st *stepper) mutantSends(id string, i *Incident, r *CommandRecord) bool {
 	if !guard.Mutated(id) {
 		return false
 	}
-	a.State, a.Claimed, a.Agreed, i.Next = Planned, st.now, 0, st.now
+	r.State, r.Claimed, r.Agreed, i.Next = Planned, st.now, 0, st.now
 	return true
 }
 

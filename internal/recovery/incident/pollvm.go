@@ -36,24 +36,24 @@ type VMPolled struct {
 
 // vmPolled processes a background reading. What could not be read leaves the earlier result, with its age. A restart forgets
 // all of it except what must not be interrupted (VM.Underway).
-func (st *stepper) vmPolled(e VMPolled) {
-	vm, ok := st.s.VMs.Get(e.VMStats.VM)
+func (st *stepper) vmPolled(v VMPolled) {
+	vm, ok := st.s.VMs.Get(v.VMStats.VM)
 	if !ok {
 		return
 	}
-	inventoried, ok := st.s.inventory(e.VMStats.VM)
+	inventoried, ok := st.s.inventory(v.VMStats.VM)
 	if ok {
-		st.recheck(e.VMStats, vm.Answers)
-		vm.Access = vm.Access.after(e.VMStats.PlannedShutdown.At, e.VMStats.PlannedShutdown.Failure)
+		st.recheck(v.VMStats, vm.Answers)
+		vm.Access = vm.Access.after(v.VMStats.PlannedShutdown.At, v.VMStats.PlannedShutdown.Failure)
 		old := vm.VMStats
-		vm.VMStats = old.Counted(e.VMStats.Disks)
-		vm.VMStats.VM, vm.VMStats.Work = e.VMStats.VM, map[string]evidence.Reading[evidence.Work]{}
-		if e.VMStats.PlannedShutdown.Known() {
-			vm.VMStats.PlannedShutdown = e.VMStats.PlannedShutdown
+		vm.VMStats = old.Counted(v.VMStats.Disks)
+		vm.VMStats.VM, vm.VMStats.Work = v.VMStats.VM, map[string]evidence.Reading[evidence.Work]{}
+		if v.VMStats.PlannedShutdown.Known() {
+			vm.VMStats.PlannedShutdown = v.VMStats.PlannedShutdown
 		}
 		for _, q := range inventoried.SQLServers {
-			vm.loggedIn(q.Instance, e.VMStats.Logins[q.Instance])
-			if r := e.VMStats.Work[q.Instance]; r.Known() {
+			vm.loggedIn(q.Instance, v.VMStats.Logins[q.Instance])
+			if r := v.VMStats.Work[q.Instance]; r.Known() {
 				vm.databases(q.Instance, r.Value.Databases, r.Value.Restore, r.At)
 				r.Value.Databases = nil
 				vm.VMStats.Work[q.Instance] = r
@@ -62,7 +62,7 @@ func (st *stepper) vmPolled(e VMPolled) {
 			}
 		}
 		for _, s := range inventoried.Services {
-			vm.loggedIn(s.Name, e.VMStats.Logins[s.Name])
+			vm.loggedIn(s.Name, v.VMStats.Logins[s.Name])
 		}
 	}
 	underway := vm.VMStats.Underway()
@@ -70,7 +70,7 @@ func (st *stepper) vmPolled(e VMPolled) {
 	if changed {
 		vm.Underway = underway
 	}
-	st.setVM(e.VMStats.VM, vm, changed)
+	st.setVM(v.VMStats.VM, vm, changed)
 }
 
 // recheck reads an incident now if another reading finds that its subject works again. One that waits is read only every 30 s, and would

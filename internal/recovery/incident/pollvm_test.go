@@ -12,10 +12,10 @@ import (
 
 // hang makes the SQL Server of a VM accept connections without answering, and activates the alert at the time when Prometheus
 // would.
-func (w *harness) hang(vm string) {
-	w.stall(vm)
-	w.advance(8 * time.Second)
-	w.fire(vm, evidence.Hang)
+func (h *harness) hang(vm string) {
+	h.stall(vm)
+	h.advance(8 * time.Second)
+	h.fire(vm, evidence.Hang)
 }
 
 // TestAHangWithALongTransactionIsLeftToAPerson: its open transactions are known from before the hang (G36).

@@ -122,14 +122,14 @@ func TestARestartBeforeTheProcessIsEnded(t *testing.T) {
 			[]string{stop + "SQLSERVERAGENT", string(remedy.TerminateProcess) + " ", start + "MSSQLSERVER", start + "SQLSERVERAGENT"},
 			incident.Healed,
 		},
-		"it is well": {func(w *harness) {
-			w.sicken("SQL01", "")
-			w.alert("SQL01", false)
+		"it is well": {func(h *harness) {
+			h.sicken("SQL01", "")
+			h.alert("SQL01", false)
 		}, nil, incident.Healed},
-		"a backup has begun":  {func(w *harness) { w.vms["SQL01"].sql.Backup = true }, nil, incident.Waiting},
-		"its storage is sick": {func(w *harness) { w.kill("SQL02"); w.kill("SQL03"); w.kill("SQL04") }, nil, incident.Waiting},
-		"somebody has paused it": {func(w *harness) {
-			w.step(incident.PauseSet{At: incident.At(w.now), Pause: pauseOf("SQL01", w.now.Add(time.Hour))})
+		"a backup has begun":  {func(h *harness) { h.vms["SQL01"].sql.Backup = true }, nil, incident.Waiting},
+		"its storage is sick": {func(h *harness) { h.kill("SQL02"); h.kill("SQL03"); h.kill("SQL04") }, nil, incident.Waiting},
+		"somebody has paused it": {func(h *harness) {
+			h.step(incident.PauseSet{At: incident.At(h.now), Pause: pauseOf("SQL01", h.now.Add(time.Hour))})
 		}, nil, incident.Waiting},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -32,15 +32,15 @@ func (a *Alert) same(b *Alert) bool {
 		a.FirstSign == b.FirstSign && sameMap(a.Labels, b.Labels)
 }
 
-func (a CommandRecord) sameRecord(b CommandRecord) bool {
-	if !alike(a.Result, b.Result) || !alike(a.Failing, b.Failing) {
+func (r CommandRecord) sameRecord(b CommandRecord) bool {
+	if !alike(r.Result, b.Result) || !alike(r.Failing, b.Failing) {
 		return false
 	}
-	for _, c := range []*CommandRecord{&a, &b} {
+	for _, c := range []*CommandRecord{&r, &b} {
 		c.Result, c.Failing = nil, nil
 		c.Claimed, c.Queued, c.Percent, c.Progressed, c.Agreed = time.Time{}, time.Time{}, 0, time.Time{}, 0
 	}
-	return a == b
+	return r == b
 }
 
 func sameStop(a, b *guard.StopEvent) bool {

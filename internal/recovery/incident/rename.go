@@ -46,8 +46,8 @@ type formerName struct {
 }
 
 // indexed is the index of names after a VM has changed.
-func (s VMs) indexed(id evidence.VM, vm *VM) tree[machine, []string] {
-	index := s.namesOf
+func (v VMs) indexed(id evidence.VM, vm *VM) tree[machine, []string] {
+	index := v.namesOf
 	add := func(vmID string) {
 		key := machine{Cluster: id.Cluster, Name: strings.ToUpper(vmID)}
 		names, _ := index.get(key)
@@ -66,12 +66,12 @@ func (s VMs) indexed(id evidence.VM, vm *VM) tree[machine, []string] {
 }
 
 // formerNames lists how the machine of a VM was called before.
-func (s VMs) formerNames(id evidence.VM) (list []formerName) {
-	vmID := strings.ToUpper(s.of(id).Identity.Binding.VMID)
-	names, _ := s.namesOf.get(machine{Cluster: id.Cluster, Name: vmID})
+func (v VMs) formerNames(id evidence.VM) (list []formerName) {
+	vmID := strings.ToUpper(v.of(id).Identity.Binding.VMID)
+	names, _ := v.namesOf.get(machine{Cluster: id.Cluster, Name: vmID})
 	for _, name := range names {
 		other := evidence.VM{Cluster: id.Cluster, Name: name}
-		known := s.of(other)
+		known := v.of(other)
 		for _, n := range known.Earlier {
 			if n.VMID == vmID {
 				list = append(list, formerName{other, n})

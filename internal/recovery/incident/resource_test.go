@@ -32,21 +32,21 @@ func TestAStarvedMachine(t *testing.T) {
 		"the policy does not name the rung": {actPolicy, nil, nil, incident.Proposed, "G22"},
 		"only observed":                     {"      mode: observe\n", nil, nil, incident.Reported, "does not allow live_migrate"},
 		"no recovery action":                {"      mode: act\n      ladders: {resource: []}\n", nil, nil, incident.Reported, "no recovery action"},
-		"no node is better":                 {named, func(w *harness) { w.starve("HV2"); w.starve("HV3") }, nil, incident.Refused, "would be at"},
-		"no node tells":                     {named, func(w *harness) { w.edit = hideLoad("HV2", "HV3") }, nil, incident.Waiting, "no node is known to have room"},
-		"its host does not tell": {named, func(w *harness) {
-			w.inject(model.Request{Fault: model.GuestStarved, VM: "SQL01"})
-			w.edit = hideLoad("HV1")
+		"no node is better":                 {named, func(h *harness) { h.starve("HV2"); h.starve("HV3") }, nil, incident.Refused, "would be at"},
+		"no node tells":                     {named, func(h *harness) { h.edit = hideLoad("HV2", "HV3") }, nil, incident.Waiting, "no node is known to have room"},
+		"its host does not tell": {named, func(h *harness) {
+			h.inject(model.Request{Fault: model.GuestStarved, VM: "SQL01"})
+			h.edit = hideLoad("HV1")
 		}, nil, incident.Refused, "the load of host HV1"},
-		"the machine alone": {named, func(w *harness) { w.Model.Heal("f1"); w.inject(model.Request{Fault: model.GuestStarved, VM: "SQL01"}) }, nil, incident.Proposed, "a live migration would not help"},
-		"it is over soon": {named, func(w *harness) {
-			w.change(45*time.Second, func() { w.Model.Heal("f1"); w.alert("SQL01", false) })
+		"the machine alone": {named, func(h *harness) { h.Model.Heal("f1"); h.inject(model.Request{Fault: model.GuestStarved, VM: "SQL01"}) }, nil, incident.Proposed, "a live migration would not help"},
+		"it is over soon": {named, func(h *harness) {
+			h.change(45*time.Second, func() { h.Model.Heal("f1"); h.alert("SQL01", false) })
 		}, nil, incident.Healed, "Nothing shows who repaired it"},
-		"the other node is busy, too": {named, func(w *harness) {
-			w.vms["SQL01"].arrives = func() { w.starve("HV2") }
+		"the other node is busy, too": {named, func(h *harness) {
+			h.vms["SQL01"].arrives = func() { h.starve("HV2") }
 		}, move, incident.Escalated, "processors of host HV2 are at 98 %"},
-		"the migration is not accepted": {named, func(w *harness) {
-			w.vms["SQL01"].NextMove.Fails = true
+		"the migration is not accepted": {named, func(h *harness) {
+			h.vms["SQL01"].NextMove.Fails = true
 		}, move, incident.Escalated, "did not leave HV1"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 // booted reports whether one of our commands booted the guest.
 func (i *Incident) booted() bool {
-	return slices.ContainsFunc(i.Commands, func(a CommandRecord) bool { return a.Command.Boots() && a.left() })
+	return slices.ContainsFunc(i.Commands, func(r CommandRecord) bool { return r.Command.Boots() && r.left() })
 }
 
 // bringBack plans, once SQL Server is healthy after our commands, the start of services that ran before and are still

@@ -27,10 +27,10 @@ func TestWhatNoBootStartsIsBroughtBackAfterAReset(t *testing.T) {
 		"manual, and ran":         {func(_ *harness, m *machine) { m.agent.StartMode = "Manual" }, []string{reset, startAgent}},
 		"manual, and did not run": {func(_ *harness, m *machine) { m.agent.StartMode, m.agent.State = "Manual", wmi.ServiceStopped }, []string{reset}},
 		"automatic":               {func(_ *harness, m *machine) { m.agent.StartMode = "Auto" }, []string{reset}},
-		"manual, somebody is fast": {func(w *harness, m *machine) {
+		"manual, somebody is fast": {func(h *harness, m *machine) {
 			m.agent.StartMode = "Manual"
 			m.before = func(remedy.Command) {
-				w.change(22300*time.Millisecond, func() { w.atOnce(func() { w.Model.StartService(m.VM, m.agent) }) })
+				h.change(22300*time.Millisecond, func() { h.atOnce(func() { h.Model.StartService(m.VM, m.agent) }) })
 			}
 		}, []string{reset}},
 	} {

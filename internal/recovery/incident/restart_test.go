@@ -15,15 +15,15 @@ import (
 )
 
 // issue lets time pass until the guest has received n commands.
-func (w *harness) issue(n int) {
-	w.t.Helper()
+func (h *harness) issue(n int) {
+	h.t.Helper()
 	for range 100_000 {
-		if len(w.commands) == n {
+		if len(h.commands) == n {
 			return
 		}
-		w.advance(time.Millisecond)
+		h.advance(time.Millisecond)
 	}
-	w.t.Fatalf("%d commands, want %d", len(w.commands), n)
+	h.t.Fatalf("%d commands, want %d", len(h.commands), n)
 }
 
 // TestARestartKnowsWhatItSent: if the answer to a command was lost in a crash, it counts as sent once its effect shows.
@@ -138,14 +138,14 @@ func attemptsOf2(attempts ...guard.Attempt) (list []map[string]any) {
 }
 
 // toSchema2 moves the past actions and the latch from the incidents to the record of their VM, as in schema 2.
-func (w *harness) toSchema2(vm string) {
-	w.t.Helper()
+func (h *harness) toSchema2(vm string) {
+	h.t.Helper()
 	var record map[string]any
-	if err := json.Unmarshal(w.records["vm/hv-test/"+vm], &record); err != nil {
-		w.t.Fatal(err)
+	if err := json.Unmarshal(h.records["vm/hv-test/"+vm], &record); err != nil {
+		h.t.Fatal(err)
 	}
 	var past []guard.Attempt
-	for i := range w.state.Incidents.All() {
+	for i := range h.state.Incidents.All() {
 		if i.VM.Name != vm {
 			continue
 		}
@@ -158,10 +158,10 @@ func (w *harness) toSchema2(vm string) {
 			record["latched"] = i.ID
 		}
 		i.Attempts, i.Latches = nil, false
-		w.records["incident/"+i.ID] = marshalled(w.t, i)
+		h.records["incident/"+i.ID] = marshalled(h.t, i)
 	}
 	record["past"] = attemptsOf2(past...)
-	w.records["vm/hv-test/"+vm] = marshalled(w.t, record)
+	h.records["vm/hv-test/"+vm] = marshalled(h.t, record)
 }
 
 // TestALatchOfSchema2OutlivesRetention: the start that converts it keeps its incident, however long ago that was closed.

@@ -14,22 +14,22 @@ import (
 )
 
 // decide hangs the guest of SQL01 and plans an action as if every guard had passed.
-func decide(t *testing.T, w *harness, rung remedy.Rung) incident.Incident {
+func decide(t *testing.T, h *harness, rung remedy.Rung) incident.Incident {
 	t.Helper()
-	w.warm()
-	w.hangGuest("SQL01")
-	w.advance(time.Second)
-	w.fire("SQL01", evidence.Guest)
-	w.advance(65 * time.Second)
-	i := w.only("SQL01", evidence.Guest)
-	if len(w.commands) > 0 {
-		t.Fatalf("%v was sent before it was planned", w.methods())
+	h.warm()
+	h.hangGuest("SQL01")
+	h.advance(time.Second)
+	h.fire("SQL01", evidence.Guest)
+	h.advance(65 * time.Second)
+	i := h.only("SQL01", evidence.Guest)
+	if len(h.commands) > 0 {
+		t.Fatalf("%v was sent before it was planned", h.methods())
 	}
-	snap := w.round(evidence.Query{VM: i.VM, Instance: "MSSQLSERVER", Owner: "HV1", VMID: w.vms["SQL01"].ID, Fields: []evidence.Field{evidence.FieldHost, evidence.FieldLogin, evidence.FieldViews, evidence.FieldPlacement}})
-	next, effects := incident.PlanRung(w.state, i.ID, rung, &snap, w.now)
-	w.state = next
-	w.carryOut(effects)
-	if i = w.only("SQL01", evidence.Guest); i.Phase != incident.Acting {
+	snap := h.round(evidence.Query{VM: i.VM, Instance: "MSSQLSERVER", Owner: "HV1", VMID: h.vms["SQL01"].ID, Fields: []evidence.Field{evidence.FieldHost, evidence.FieldLogin, evidence.FieldViews, evidence.FieldPlacement}})
+	next, effects := incident.PlanRung(h.state, i.ID, rung, &snap, h.now)
+	h.state = next
+	h.carryOut(effects)
+	if i = h.only("SQL01", evidence.Guest); i.Phase != incident.Acting {
 		t.Fatalf("%s was not planned: %s, destinations %v", rung, i.Summary, i.Destinations)
 	}
 	return i
@@ -46,10 +46,10 @@ func TestADeadGuestIsResetWhereNothingElseLivesOrOwnsIt(t *testing.T) {
 		later  time.Duration // one command by then; 0: none at all
 		guard  string        // the decisive one at first
 	}{
-		{"dead", func(w *harness) { w.counted = true }, 60 * time.Second, 3 * time.Minute, "G8"},
+		{"dead", func(h *harness) { h.counted = true }, 60 * time.Second, 3 * time.Minute, "G8"},
 		{"its disks are not counted", func(*harness) {}, 10 * time.Minute, 0, "G8"},
-		{"it works on its disks", func(w *harness) { w.counted, w.vms["SQL01"].At.Disk = true, true }, 10 * time.Minute, 0, "G8"},
-		{"the cluster watches it", func(w *harness) { w.counted, w.Model.Spec.CheckHeartbeat = true, true }, 7 * time.Minute, 9 * time.Minute, "G8"},
+		{"it works on its disks", func(h *harness) { h.counted, h.vms["SQL01"].At.Disk = true, true }, 10 * time.Minute, 0, "G8"},
+		{"the cluster watches it", func(h *harness) { h.counted, h.Model.Spec.CheckHeartbeat = true, true }, 7 * time.Minute, 9 * time.Minute, "G8"},
 	}
 	for _, tt := range tests {
 		w := newHarness(t, actPolicy)
@@ -107,9 +107,9 @@ func TestAResetWhoseAnswerIsLostIsLookedUpAndNeverSentAgain(t *testing.T) {
 		set  func(*harness)
 		want incident.Phase
 	}{
-		{"carried out", func(w *harness) { w.loseReply = true }, incident.Healed},
-		{"carried out late", func(w *harness) { w.loseReply, w.vms["SQL01"].JobOutcome = true, model.JobLate }, incident.Healed},
-		{"never arrived", func(w *harness) { w.dropSend = true }, incident.Escalated},
+		{"carried out", func(h *harness) { h.loseReply = true }, incident.Healed},
+		{"carried out late", func(h *harness) { h.loseReply, h.vms["SQL01"].JobOutcome = true, model.JobLate }, incident.Healed},
+		{"never arrived", func(h *harness) { h.dropSend = true }, incident.Escalated},
 	}
 	for _, tt := range tests {
 		w := newHarness(t, actPolicy)

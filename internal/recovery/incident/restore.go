@@ -162,17 +162,17 @@ func (i *Incident) sound(key string) error {
 	return nil
 }
 
-func (a *CommandRecord) sound() error {
-	if a.State == claimed {
-		a.State = Planned
+func (r *CommandRecord) sound() error {
+	if r.State == claimed {
+		r.State = Planned
 	}
-	switch a.State {
+	switch r.State {
 	case Planned, Issued, Observed, Verified, Failed, Unknown:
 	default:
-		return fmt.Errorf("unknown state %q of action %d"+ofNewer, a.State, a.Number)
+		return fmt.Errorf("unknown state %q of action %d"+ofNewer, r.State, r.Number)
 	}
-	if _, ok := a.Command.Method.Spec(); !ok {
-		return fmt.Errorf("unknown method %q of action %d"+ofNewer, a.Command.Method, a.Number)
+	if _, ok := r.Command.Method.Spec(); !ok {
+		return fmt.Errorf("unknown method %q of action %d"+ofNewer, r.Command.Method, r.Number)
 	}
 	return nil
 }

@@ -27,18 +27,18 @@ type shown struct {
 }
 
 // commandShows notes what the result of an action's command shows.
-func (st *stepper) commandShows(i *Incident, a *CommandRecord) {
+func (st *stepper) commandShows(i *Incident, r *CommandRecord) {
 	now := shown{
-		cluster: i.Cluster, machine: cmp.Or(a.Command.Node, i.VM.Name), right: a.Command.Method.Right(),
-		access: remedy.Shows(a.Command, *a.Result),
+		cluster: i.Cluster, machine: cmp.Or(r.Command.Node, i.VM.Name), right: r.Command.Method.Right(),
+		access: remedy.Shows(r.Command, *r.Result),
 	}
 	if now.access == evidence.AccessUnknown {
 		return
 	}
-	now.account, now.read = st.s.account(i.Cluster, now.right), st.s.triedOn(i.VM, a.Command.Node, st.now).grant(now.right).Access
+	now.account, now.read = st.s.account(i.Cluster, now.right), st.s.triedOn(i.VM, r.Command.Node, st.now).grant(now.right).Access
 	if now.access == evidence.Missing {
 		now.incident, now.read = i.ID, cmp.Or(now.read, evidence.Granted) // it takes a change to end a denial, not a first reading
-		_, now.why, _ = remedy.Classify(a.Command, *a.Result)
+		_, now.why, _ = remedy.Classify(r.Command, *r.Result)
 	}
 	list := []shown{now}
 	for _, s := range st.s.shown {

@@ -11,17 +11,17 @@ import (
 )
 
 // sampled processes the reading of a cluster: its settings, and who owns what.
-func (st *stepper) sampled(e Sampled) {
-	c, ok := st.s.Clusters[e.Cluster]
+func (st *stepper) sampled(s Sampled) {
+	c, ok := st.s.Clusters[s.Cluster]
 	if !ok {
 		return
 	}
-	c.Lab = e.Lab
-	c.usual = c.usual.after((&evidence.Snapshot{Views: e.Views}).Answers(), evidence.FromHosts)
-	view, ok := st.trusted(e)
-	c.Seen = c.Seen.sampled(e, view, ok)
+	c.Lab = s.Lab
+	c.usual = c.usual.after((&evidence.Snapshot{Views: s.Views}).Answers(), evidence.FromHosts)
+	view, ok := st.trusted(s)
+	c.Seen = c.Seen.sampled(s, view, ok)
 	if !ok {
-		st.setCluster(e.Cluster, c, false)
+		st.setCluster(s.Cluster, c, false)
 		return
 	}
 	c.Samples++
@@ -42,14 +42,14 @@ func (st *stepper) sampled(e Sampled) {
 		}
 		owners[g.Name] = history
 		changed = true
-		st.moved(e.Cluster, g.Name, history)
+		st.moved(s.Cluster, g.Name, history)
 	}
 	c.Owners = owners
-	c.silent = st.heartbeatsLost(e.Cluster, c.silent, view)
+	c.silent = st.heartbeatsLost(s.Cluster, c.silent, view)
 	if atWork := drained(c.DrainedNodes, view.Nodes, st.now); !maps.EqualFunc(atWork, c.DrainedNodes, time.Time.Equal) {
 		c.DrainedNodes, changed = atWork, true
 	}
-	st.setCluster(e.Cluster, c, changed)
+	st.setCluster(s.Cluster, c, changed)
 }
 
 // drained is Cluster.AtWork after a sample. A node that restarts for an update is down and does not show that it was paused.
@@ -75,13 +75,13 @@ func drained(before map[string]time.Time, nodes []wmi.Node, now time.Time) map[s
 
 // trusted is the view for the owner history: that of the first node, in the configuration's order, that answers and shows
 // quorum.
-func (st *stepper) trusted(e Sampled) (wmi.View, bool) {
-	c := st.s.Config.Cluster(e.Cluster)
+func (st *stepper) trusted(s Sampled) (wmi.View, bool) {
+	c := st.s.Config.Cluster(s.Cluster)
 	if c == nil {
 		return wmi.View{}, false
 	}
 	for _, n := range c.Nodes {
-		v := e.Views[n.Name]
+		v := s.Views[n.Name]
 		if current, needed := v.Value.Votes(); v.Known() && current >= needed {
 			return v.Value, true
 		}

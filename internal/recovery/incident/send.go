@@ -35,34 +35,34 @@ func (st *stepper) sendNeeds(i *Incident, query *evidence.Query) (identify bool)
 }
 
 // finalQuery is the query of the final check for an action's command.
-func (st *stepper) finalQuery(i *Incident, a *CommandRecord) evidence.Query {
+func (st *stepper) finalQuery(i *Incident, r *CommandRecord) evidence.Query {
 	query := st.newQuery(i)
-	spec, _ := a.Command.Method.Spec()
+	spec, _ := r.Command.Method.Spec()
 	query.Timeout, query.AsOperator = revalidateTimeout, true
 	query.ExtraTimeout = min(query.ExtraTimeout, maxFinalReading-query.Timeout)
 	query.ExtraGuestTimeout = min(query.ExtraGuestTimeout, maxFinalReading-query.Timeout)
 	// A SQL Server that works again must have the time that its logins usually need.
 	query.LoginTimeout = min(2*time.Duration(st.s.VMs.of(i.VM).usualLogin), st.s.exporterTimeouts.login)
-	query.Last, query.OthersFor = guard.ActsOn(a.Command, st.serviceOf(i, a.Command))
+	query.Last, query.OthersFor = guard.ActsOn(r.Command, st.serviceOf(i, r.Command))
 	query.Nodes = answering(i, query.Owner)
-	query.Owner, query.PID, query.Via = a.Owner, a.Command.PID, a.Command.Node
+	query.Owner, query.PID, query.Via = r.Owner, r.Command.PID, r.Command.Node
 	query.Fields = append([]evidence.Field{evidence.FieldHost, evidence.FieldViews}, spec.Before...)
 	if spec.Ends && i.class().Reads(evidence.FieldDiagnostics) { // a login alone does not show that the fault is over
 		query.Fields = append(query.Fields, evidence.FieldDiagnostics)
 	}
-	if a.Command.OfService && a.Command.Method == remedy.StartService { // Windows would start these as well
+	if r.Command.OfService && r.Command.Method == remedy.StartService { // Windows would start these as well
 		query.Fields = append(query.Fields, evidence.FieldRequired)
 	}
-	startsItself := a.Command.Method == remedy.StartService && query.Last == evidence.FieldService
+	startsItself := r.Command.Method == remedy.StartService && query.Last == evidence.FieldService
 	if startsItself && i.Service.StoppedWithoutError() && !i.underway() { // only the log shows that somebody has started and stopped it
 		query.Fields = append(query.Fields, evidence.FieldEvents)
 	}
-	if a.Command.Boots() && i.class().Server == guard.ServerRuns { // somebody may have begun to stop it
+	if r.Command.Boots() && i.class().Server == guard.ServerRuns { // somebody may have begun to stop it
 		query.Fields = append(query.Fields, evidence.FieldService)
 	}
-	query.Fields = append(query.Fields, guard.WorkNeeds(st.finalInput(i, a), a.Command)...)
+	query.Fields = append(query.Fields, guard.WorkNeeds(st.finalInput(i, r), r.Command)...)
 	if query.Last == evidence.FieldDependents {
-		query.Dependents = []string{a.Command.Service}
+		query.Dependents = []string{r.Command.Service}
 	} else {
 		query.Fields = slices.DeleteFunc(query.Fields, func(p evidence.Field) bool { return p == evidence.FieldDependents })
 	}
@@ -73,14 +73,14 @@ func (st *stepper) finalQuery(i *Incident, a *CommandRecord) evidence.Query {
 }
 
 // finalInput is what the final check of a command may look at, without its own snapshot.
-func (st *stepper) finalInput(i *Incident, a *CommandRecord) *guard.Input {
+func (st *stepper) finalInput(i *Incident, r *CommandRecord) *guard.Input {
 	in := st.input(i)
-	in.Service = cmp.Or(st.serviceOf(i, a.Command), in.Service)
-	in.Rung = a.Rung
-	in.Planned = a.Planned
-	in.StoppedByUs = slices.Contains(i.stopped(), in.Service) || len(i.triesBefore(a)) > 0
+	in.Service = cmp.Or(st.serviceOf(i, r.Command), in.Service)
+	in.Rung = r.Rung
+	in.Planned = r.Planned
+	in.StoppedByUs = slices.Contains(i.stopped(), in.Service) || len(i.triesBefore(r)) > 0
 	in.Begun = i.underway()
-	i.inFlight(in, a)
+	i.inFlight(in, r)
 	return in
 }
 
@@ -181,8 +181,8 @@ func (st *stepper) send(i *Incident, snap *evidence.Snapshot, lab evidence.Readi
 
 // causeOf is why an action ends whose final check did not pass. If it has only stopped dependent services, neither a move of the VM nor
 // work that has begun since is a failure.
-func (i *Incident) causeOf(v guard.Verdict, a *CommandRecord) remedy.Cause {
-	spec, _ := a.Command.Method.Spec()
+func (i *Incident) causeOf(v guard.Verdict, r *CommandRecord) remedy.Cause {
+	spec, _ := r.Command.Method.Spec()
 	recoversSQLServer := i.ByHand == nil && !i.Fault.OfService()
 	nothingEndedYet := spec.Ends && i.underway() && i.onlyStoppedServices()
 	switch {
@@ -198,33 +198,33 @@ func (i *Incident) causeOf(v guard.Verdict, a *CommandRecord) remedy.Cause {
 
 // onlyStoppedServices reports whether the present action has done no more than ask services to stop.
 func (i *Incident) onlyStoppedServices() bool {
-	return !slices.ContainsFunc(i.present(), func(a CommandRecord) bool { return a.mayHaveLeft() && a.Command.Method != remedy.StopService })
+	return !slices.ContainsFunc(i.present(), func(r CommandRecord) bool { return r.mayHaveLeft() && r.Command.Method != remedy.StopService })
 }
 
 // outdated drops a rung that could begin only now, long after its decision. Meanwhile only G9 was asked: the alert may be
 // silenced, or a storm have begun. An approval is no evidence, so that an approved rung is dropped too. But the approval is not used up.
-func (st *stepper) outdated(i *Incident, a *CommandRecord) {
-	i.returnApproval(a.Planned)
-	st.unstarted(i, a, "it could not be sent within "+display.Duration(decisionAge)+" of the decision")
+func (st *stepper) outdated(i *Incident, r *CommandRecord) {
+	i.returnApproval(r.Planned)
+	st.unstarted(i, r, "it could not be sent within "+display.Duration(decisionAge)+" of the decision")
 }
 
 // unstarted drops a rung of which nothing could be sent, and asks all guards again. That says nothing about the VM, so that no attempt has
 // failed (G14). If it happens too often, an operator is called.
-func (st *stepper) unstarted(i *Incident, a *CommandRecord, why string) {
+func (st *stepper) unstarted(i *Incident, r *CommandRecord, why string) {
 	times := 1
 	for _, b := range i.Commands {
-		if b.Outdated && b.Rung == a.Rung {
+		if b.Outdated && b.Rung == r.Rung {
 			times++
 		}
 	}
-	a.Outdated = true
+	r.Outdated = true
 	if times <= decisions || i.ByHand != nil {
 		st.rollback(i, why)
 		return
 	}
 	i.dropPlanned(st.now, why)
 	i.dropAttempt()
-	st.escalate(i, fmt.Sprintf("%s could not be started, %d times in a row: %s", a.Rung, times, why))
+	st.escalate(i, fmt.Sprintf("%s could not be started, %d times in a row: %s", r.Rung, times, why))
 }
 
 // commanded processes the result of a command.
@@ -288,16 +288,16 @@ const resumeMargin = 30 * time.Second
 // interrupted drops a rung that began before a restart of the receiver and has stopped nothing but dependent services. Its
 // evidence is from before the restart, so that every guard is asked again before anything else is stopped. The stopped
 // services are started first.
-func (st *stepper) interrupted(i *Incident, a *CommandRecord) bool {
-	if !a.Planned.Before(st.s.continuous()) || !i.onlyStoppedServices() {
+func (st *stepper) interrupted(i *Incident, r *CommandRecord) bool {
+	if !r.Planned.Before(st.s.continuous()) || !i.onlyStoppedServices() {
 		return false
 	}
-	st.fail(i, a, restarted, "the receiver restarted or its clock jumped since the decision, and nothing was stopped yet")
+	st.fail(i, r, restarted, "the receiver restarted or its clock jumped since the decision, and nothing was stopped yet")
 	return true
 }
 
 // late ends a rung whose next command would stop or end something too long after the previous one.
-func (st *stepper) late(i *Incident, a *CommandRecord) bool {
+func (st *stepper) late(i *Incident, r *CommandRecord) bool {
 	last := i.lastIssued()
 	if last == nil {
 		return false
@@ -307,7 +307,7 @@ func (st *stepper) late(i *Incident, a *CommandRecord) bool {
 	if !i.underway() || since <= max(last.Command.Limit(), claimLimit)+resumeMargin {
 		return false
 	}
-	st.fail(i, a, remedy.Transient, "the action is not continued, because its previous command was "+display.Duration(since)+" ago")
+	st.fail(i, r, remedy.Transient, "the action is not continued, because its previous command was "+display.Duration(since)+" ago")
 	return true
 }
 

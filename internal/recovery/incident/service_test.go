@@ -40,63 +40,63 @@ func serviceHarness(t *testing.T, prepare ...func(*machine)) *harness {
 	return w
 }
 
-func (w *harness) webConfig() *config.Service {
-	return w.Config.VirtualMachine(clusterName, "SQL01").Service(web)
+func (h *harness) webConfig() *config.Service {
+	return h.Config.VirtualMachine(clusterName, "SQL01").Service(web)
 }
 
 // serviceAlert is since when the alert about a service is active. A new process that works ends it.
-func (w *harness) serviceAlert(name string) time.Time {
-	s := w.vms["SQL01"].Service(name)
-	if s.State == wmi.ServiceRunning && s.Created.After(w.faulty[s.Name]) && s.Status() != 0 && s.Status() < 500 {
+func (h *harness) serviceAlert(name string) time.Time {
+	s := h.vms["SQL01"].Service(name)
+	if s.State == wmi.ServiceRunning && s.Created.After(h.faulty[s.Name]) && s.Status() != 0 && s.Status() < 500 {
 		return time.Time{}
 	}
-	return w.faulty[s.Name]
+	return h.faulty[s.Name]
 }
 
 // alertService delivers an alert as another exporter would raise it: without a fault class and a severity.
-func (w *harness) alertService(name string) {
-	w.faulty[strings.ToUpper(name)] = w.now
-	w.step(incident.Notified{At: incident.At(w.now), Alerts: []incident.NotifiedAlert{{
-		Firing: true, StartsAt: w.now,
+func (h *harness) alertService(name string) {
+	h.faulty[strings.ToUpper(name)] = h.now
+	h.step(incident.Notified{At: incident.At(h.now), Alerts: []incident.NotifiedAlert{{
+		Firing: true, StartsAt: h.now,
 		Labels: map[string]string{"alertname": "WebsiteDown", "cluster": clusterName, "vm": "SQL01", "service": name, "hypervigil": "act"},
 	}}})
 }
 
 // breakService causes a fault of the lab, and its alert.
-func (w *harness) breakService(fault, name string) {
-	w.atOnce(func() { w.inject(model.Request{Fault: fault, VM: "SQL01", Instance: name}) })
-	w.alertService(name)
+func (h *harness) breakService(fault, name string) {
+	h.atOnce(func() { h.inject(model.Request{Fault: fault, VM: "SQL01", Instance: name}) })
+	h.alertService(name)
 }
 
 // newest is the newest incident of a service.
-func (w *harness) newest(service string) (newest incident.Incident) {
-	w.t.Helper()
-	for i := range w.state.Incidents.All() {
+func (h *harness) newest(service string) (newest incident.Incident) {
+	h.t.Helper()
+	for i := range h.state.Incidents.All() {
 		if i.Instance == service && i.OpenedAt.After(newest.OpenedAt) {
 			newest = i
 		}
 	}
 	if newest.ID == "" {
-		w.t.Fatalf("%s has no incident", service)
+		h.t.Fatalf("%s has no incident", service)
 	}
 	return newest
 }
 
-func (w *harness) wantCommands(want ...string) {
-	w.t.Helper()
-	if diff := cmp.Diff(want, w.methods()); diff != "" {
-		for i := range w.state.Incidents.All() {
-			w.t.Logf("%s: %s", i.ID, i.Summary)
+func (h *harness) wantCommands(want ...string) {
+	h.t.Helper()
+	if diff := cmp.Diff(want, h.methods()); diff != "" {
+		for i := range h.state.Incidents.All() {
+			h.t.Logf("%s: %s", i.ID, i.Summary)
 		}
-		w.t.Fatalf("commands (-want +got):\n%s", diff)
+		h.t.Fatalf("commands (-want +got):\n%s", diff)
 	}
 }
 
-func (w *harness) wantStopped(service string, phase incident.Phase, id, reason string) {
-	w.t.Helper()
-	i := w.newest(service)
+func (h *harness) wantStopped(service string, phase incident.Phase, id, reason string) {
+	h.t.Helper()
+	i := h.newest(service)
 	if v, _ := guard.Decide(i.Verdicts); i.Phase != phase || v.Guard != id || v.Reason != reason {
-		w.t.Fatalf("%s is %s by %s %s (%s), want %s by %s %s", service, i.Phase, v.Guard, v.Reason, i.Summary, phase, id, reason)
+		h.t.Fatalf("%s is %s by %s %s (%s), want %s by %s %s", service, i.Phase, v.Guard, v.Reason, i.Summary, phase, id, reason)
 	}
 }
 
@@ -140,7 +140,7 @@ func TestAServiceIsRecoveredInItsOwnWords(t *testing.T) {
 
 func TestAServiceIsLeftAlone(t *testing.T) {
 	t.Parallel()
-	hang := func(w *harness) { w.breakService(model.WebHang, web) }
+	hang := func(h *harness) { h.breakService(model.WebHang, web) }
 	for _, tt := range []struct {
 		name          string
 		prepare       func(*machine)
@@ -151,20 +151,20 @@ func TestAServiceIsLeftAlone(t *testing.T) {
 	}{
 		{
 			name: "stopped on purpose, although the policy heals that for SQL Server", service: web,
-			fault: func(w *harness) {
-				w.Config.Receiver.Policies["standard"].CleanStop.HealAfter = time.Second
-				w.breakService(model.WebStop, web)
+			fault: func(h *harness) {
+				h.Config.Receiver.Policies["standard"].CleanStop.HealAfter = time.Second
+				h.breakService(model.WebStop, web)
 			},
 			phase: incident.Refused, guard: "G31", reason: "clean_stop",
 		},
 		{
 			name: "paused", service: web,
-			fault: func(w *harness) { w.vms["SQL01"].Service(web).State = wmi.ServicePaused; w.alertService(web) },
+			fault: func(h *harness) { h.vms["SQL01"].Service(web).State = wmi.ServicePaused; h.alertService(web) },
 			phase: incident.Refused, guard: "G31", reason: "paused",
 		},
 		{
 			name: "its start would start a SQL Server that was stopped on purpose", service: agent,
-			fault: func(w *harness) { w.breakService(model.AgentCrash, agent); w.stopCleanly("SQL01") },
+			fault: func(h *harness) { h.breakService(model.AgentCrash, agent); h.stopCleanly("SQL01") },
 			phase: incident.Waiting, guard: "G39", reason: "required",
 		},
 		{
@@ -178,23 +178,23 @@ func TestAServiceIsLeftAlone(t *testing.T) {
 			phase:   incident.Refused, guard: "G11", reason: "guest_is_node",
 		},
 		{
-			name: "its check has never worked", service: web, fault: func(w *harness) { w.alertService(web) },
+			name: "its check has never worked", service: web, fault: func(h *harness) { h.alertService(web) },
 			prepare: func(m *machine) { m.Service(web).Hung = true },
 			phase:   incident.Proposed, guard: "G8", reason: "never_worked",
 		},
 		{
 			name: "a stopped application pool answers the same", service: web,
-			fault: func(w *harness) { w.answers(503); hang(w) },
+			fault: func(h *harness) { h.answers(503); hang(h) },
 			phase: incident.Proposed, guard: "G8", reason: "may_be_wanted",
 		},
 		{
 			name: "its health page is gone", service: web,
-			fault: func(w *harness) { w.answers(404); hang(w) },
+			fault: func(h *harness) { h.answers(404); hang(h) },
 			phase: incident.Waiting, guard: "G8", reason: "not_hanging",
 		},
 		{
 			name: "a SQL Server in another VM has an incident", service: web,
-			fault: func(w *harness) { w.stopCleanly("SQL03"); w.fire("SQL03", evidence.Service); hang(w) },
+			fault: func(h *harness) { h.stopCleanly("SQL03"); h.fire("SQL03", evidence.Service); hang(h) },
 			phase: incident.Waiting, guard: "G38", reason: "sql_server",
 		},
 	} {
@@ -214,8 +214,8 @@ func TestAServiceIsLeftAlone(t *testing.T) {
 }
 
 // answers lets a web server that hangs answer with an HTTP status instead.
-func (w *harness) answers(status int32) {
-	w.edit = func(q evidence.Query, r *evidence.Snapshot) {
+func (h *harness) answers(status int32) {
+	h.edit = func(q evidence.Query, r *evidence.Snapshot) {
 		if q.Instance == web && guard.Hangs(r.Login) {
 			r.Login.Value = evidence.Login{Reason: "protocol", ErrorNumber: status}
 		}
@@ -234,35 +234,35 @@ func TestAServiceThatAnswersWithErrorsIsRestarted(t *testing.T) {
 func TestAServiceNeverCostsSQLServerItsRecovery(t *testing.T) {
 	t.Parallel()
 	for name, before := range map[string]func(*harness){
-		"two services have used up the rate of the cluster": func(w *harness) {
-			w.breakService(model.WebCrash, web)
-			w.advance(30 * time.Second)
-			w.breakService(model.AgentCrash, agent)
-			w.advance(30 * time.Second)
-			w.wantCommands(startOf+web, startOf+agent)
+		"two services have used up the rate of the cluster": func(h *harness) {
+			h.breakService(model.WebCrash, web)
+			h.advance(30 * time.Second)
+			h.breakService(model.AgentCrash, agent)
+			h.advance(30 * time.Second)
+			h.wantCommands(startOf+web, startOf+agent)
 		},
-		"a start has failed": func(w *harness) {
-			w.vms["SQL01"].Service(web).NoLogon = true
-			w.breakService(model.WebCrash, web)
-			w.advance(30 * time.Second)
-			if i := w.newest(web); w.state.Incidents.LatchedService(i.VM, web) != i.ID || w.state.Incidents.LatchedService(i.VM, agent) != "" {
-				w.t.Fatalf("the failed start latches not only %s: %s", web, i.Summary)
+		"a start has failed": func(h *harness) {
+			h.vms["SQL01"].Service(web).NoLogon = true
+			h.breakService(model.WebCrash, web)
+			h.advance(30 * time.Second)
+			if i := h.newest(web); h.state.Incidents.LatchedService(i.VM, web) != i.ID || h.state.Incidents.LatchedService(i.VM, agent) != "" {
+				h.t.Fatalf("the failed start latches not only %s: %s", web, i.Summary)
 			}
 		},
-		"a restart is in progress": func(w *harness) {
-			w.vms["SQL01"].Service(web).Sticks = true
-			w.breakService(model.WebHang, web)
-			w.advance(40 * time.Second)
-			w.wantCommands(stopOf + web)
+		"a restart is in progress": func(h *harness) {
+			h.vms["SQL01"].Service(web).Sticks = true
+			h.breakService(model.WebHang, web)
+			h.advance(40 * time.Second)
+			h.wantCommands(stopOf + web)
 		},
-		"Agent cannot start": func(w *harness) { w.vms["SQL01"].agent.NoLogon = true },
-		"it would be the third VM of a storm": func(w *harness) {
-			w.kill("SQL02")
-			w.kill("SQL03")
-			w.breakService(model.WebCrash, web)
-			w.advance(5 * time.Second)
-			w.serve("SQL02")
-			w.serve("SQL03")
+		"Agent cannot start": func(h *harness) { h.vms["SQL01"].agent.NoLogon = true },
+		"it would be the third VM of a storm": func(h *harness) {
+			h.kill("SQL02")
+			h.kill("SQL03")
+			h.breakService(model.WebCrash, web)
+			h.advance(5 * time.Second)
+			h.serve("SQL02")
+			h.serve("SQL03")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -45,13 +45,13 @@ func TestTheHangOfASiteWithAnAcceptedStatusIsRepaired(t *testing.T) {
 }
 
 // warmUp lets the site be silent for 45 s, as after IIS has recycled its application pool. W3SVC keeps its process.
-func (w *harness) warmUp() {
-	s := w.vms["SQL01"].Service(web)
+func (h *harness) warmUp() {
+	s := h.vms["SQL01"].Service(web)
 	s.Hung = true
-	w.change(45*time.Second, func() { s.Hung, w.faulty[web] = false, time.Time{} })
-	w.advance(10 * time.Second)
-	w.alertService(web)
-	w.advance(5 * time.Minute)
+	h.change(45*time.Second, func() { s.Hung, h.faulty[web] = false, time.Time{} })
+	h.advance(10 * time.Second)
+	h.alertService(web)
+	h.advance(5 * time.Minute)
 }
 
 func TestAWarmUpIsNoHang(t *testing.T) {

@@ -40,16 +40,16 @@ func (st *stepper) excuse(i *Incident, step Purpose) (repeated bool) {
 }
 
 // restores reports whether a command is the first try to start what its action has stopped.
-func (i *Incident) restores(a *CommandRecord) bool {
-	return a.Command.Method == remedy.StartService && i.underway() && len(i.triesBefore(a)) == 0
+func (i *Incident) restores(r *CommandRecord) bool {
+	return r.Command.Method == remedy.StartService && i.underway() && len(i.triesBefore(r)) == 0
 }
 
 // spoiled reports whether a node timed out because of stalls. Such a sample would look like a cluster without quorum.
-func (e Sampled) spoiled() bool {
-	if len(e.Stalls) == 0 {
+func (s Sampled) spoiled() bool {
+	if len(s.Stalls) == 0 {
 		return false
 	}
-	_, spoiled := unspoiled(&evidence.Snapshot{Finished: e.at(), Views: e.Views}, e.Stalls)
+	_, spoiled := unspoiled(&evidence.Snapshot{Finished: s.at(), Views: s.Views}, s.Stalls)
 	return spoiled
 }
 
@@ -61,9 +61,9 @@ func (e CheckedEarly) unspoiled() CheckedEarly {
 	return e
 }
 
-func (e VMPolled) unspoiled() VMPolled {
-	if len(e.Stalls) > 0 {
-		e.VMStats = e.VMStats.Unspoiled(e.Stalls, e.at())
+func (v VMPolled) unspoiled() VMPolled {
+	if len(v.Stalls) > 0 {
+		v.VMStats = v.VMStats.Unspoiled(v.Stalls, v.at())
 	}
-	return e
+	return v
 }

@@ -89,19 +89,19 @@ func TestAnAgentThatStopsAfterACrashIsStarted(t *testing.T) {
 	}{
 		"Hypervigil restarted SQL Server": {func(*harness, *machine) {}, []string{startsServer, startsAgent}, incident.Healed, "2 commands"},
 		"Windows did":                     {byWindows, []string{startsAgent}, incident.Healed, "only started SQLSERVERAGENT"},
-		"during a pause": {func(w *harness, m *machine) {
-			byWindows(w, m)
-			w.step(incident.PauseSet{At: incident.At(w.now), Pause: pauseOf("SQL01", w.now.Add(time.Hour))})
+		"during a pause": {func(h *harness, m *machine) {
+			byWindows(h, m)
+			h.step(incident.PauseSet{At: incident.At(h.now), Pause: pauseOf("SQL01", h.now.Add(time.Hour))})
 		}, nil, incident.Healed, "no command"},
-		"an operator had stopped it before": {func(w *harness, m *machine) {
-			w.atOnce(func() { w.Model.StopService(m.VM, m.agent) })
-			w.advance(5 * time.Second)
+		"an operator had stopped it before": {func(h *harness, m *machine) {
+			h.atOnce(func() { h.Model.StopService(m.VM, m.agent) })
+			h.advance(5 * time.Second)
 		}, []string{startsServer}, incident.Healed, "1 command"},
-		"an operator disables it": {func(w *harness, m *machine) {
-			w.change(20*time.Second, func() { m.agent.StartMode = "Disabled" })
+		"an operator disables it": {func(h *harness, m *machine) {
+			h.change(20*time.Second, func() { m.agent.StartMode = "Disabled" })
 		}, []string{startsServer}, incident.Healed, "1 command"},
-		"an operator stops it again": {func(w *harness, m *machine) {
-			w.change(90*time.Second, func() { w.Model.StopService(m.VM, m.agent) })
+		"an operator stops it again": {func(h *harness, m *machine) {
+			h.change(90*time.Second, func() { h.Model.StopService(m.VM, m.agent) })
 		}, []string{startsServer, startsAgent}, incident.Healed, "2 commands"},
 		"it cannot start": {func(_ *harness, m *machine) { m.agent.NoLogon = true }, []string{startsServer, startsAgent}, incident.Escalated, "did not start again"},
 	} {

@@ -101,18 +101,18 @@ func TestAPortThatRefusesForALivingProcessIsAHang(t *testing.T) {
 	t.Parallel()
 	for name, later := range map[string]func(*harness){
 		"one alert": func(*harness) {},
-		"the alert of the hang comes, too": func(w *harness) {
-			w.advance(5 * time.Second)
-			w.fire("SQL01", evidence.Hang)
+		"the alert of the hang comes, too": func(h *harness) {
+			h.advance(5 * time.Second)
+			h.fire("SQL01", evidence.Hang)
 		},
-		"the alert of the hang takes its place": func(w *harness) {
-			w.advance(20 * time.Second)
-			at := w.vms["SQL01"].alertAt
-			w.notify("SQL01", evidence.Service, "MSSQLSERVER", false, at)
-			w.alert("SQL01", false)
-			w.advance(3 * time.Second)
-			w.fire("SQL01", evidence.Hang)
-			w.vms["SQL01"].alertAt = at
+		"the alert of the hang takes its place": func(h *harness) {
+			h.advance(20 * time.Second)
+			at := h.vms["SQL01"].alertAt
+			h.notify("SQL01", evidence.Service, "MSSQLSERVER", false, at)
+			h.alert("SQL01", false)
+			h.advance(3 * time.Second)
+			h.fire("SQL01", evidence.Hang)
+			h.vms["SQL01"].alertAt = at
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -187,80 +187,80 @@ func TestRefusedOrHeld(t *testing.T) {
 		name   string
 		policy string
 		fault  evidence.Fault
-		change func(w *harness)
-		after  func(w *harness) // once the alert is active
+		change func(h *harness)
+		after  func(h *harness) // once the alert is active
 		guard  string
 		reason string
 		phase  incident.Phase
 	}{
 		{
 			name: "a clean stop is refused as deliberate", fault: evidence.Service,
-			change: func(w *harness) { w.stopCleanly("SQL01") }, guard: "G31", reason: "shut_down", phase: incident.Refused,
+			change: func(h *harness) { h.stopCleanly("SQL01") }, guard: "G31", reason: "shut_down", phase: incident.Refused,
 		},
 		{
 			name: "a clean stop is refused as deliberate without SQL Server's log", fault: evidence.Service,
-			change: func(w *harness) { w.stopCleanly("SQL01"); w.vms["SQL01"].searched = w.now.Add(time.Hour) },
+			change: func(h *harness) { h.stopCleanly("SQL01"); h.vms["SQL01"].searched = h.now.Add(time.Hour) },
 			guard:  "G31", reason: "clean_stop", phase: incident.Refused,
 		},
 		{
 			name: "a service set to Manual is refused", fault: evidence.Service,
-			change: func(w *harness) { w.kill("SQL01"); w.vms["SQL01"].service.StartMode = "Manual" }, guard: "G31", reason: "start_mode", phase: incident.Refused,
+			change: func(h *harness) { h.kill("SQL01"); h.vms["SQL01"].service.StartMode = "Manual" }, guard: "G31", reason: "start_mode", phase: incident.Refused,
 		},
 		{
 			name: "a silenced alert holds", fault: evidence.Service,
-			change: func(w *harness) { w.kill("SQL01"); w.silence(true) }, guard: "G7", reason: "suppressed", phase: incident.Waiting,
+			change: func(h *harness) { h.kill("SQL01"); h.silence(true) }, guard: "G7", reason: "suppressed", phase: incident.Waiting,
 		},
 		{
 			name: "three sick of four is a storm", fault: evidence.Service,
-			change: func(w *harness) { w.kill("SQL01"); w.kill("SQL02"); w.kill("SQL03") }, guard: "G17", reason: "storm", phase: incident.Waiting,
+			change: func(h *harness) { h.kill("SQL01"); h.kill("SQL02"); h.kill("SQL03") }, guard: "G17", reason: "storm", phase: incident.Waiting,
 		},
 		{
 			name: "failing controls are a storm", fault: evidence.Service,
-			change: func(w *harness) { w.kill("SQL01"); w.outage(gateway.Controls, "", true) }, guard: "G17", reason: "storm", phase: incident.Waiting,
+			change: func(h *harness) { h.kill("SQL01"); h.outage(gateway.Controls, "", true) }, guard: "G17", reason: "storm", phase: incident.Waiting,
 		},
 		{
 			name: "a guest that does not answer is no stopped service", fault: evidence.Service,
-			change: func(w *harness) { w.kill("SQL01"); w.blind("SQL01", true) }, guard: "G8", reason: "unreadable", phase: incident.Waiting,
+			change: func(h *harness) { h.kill("SQL01"); h.blind("SQL01", true) }, guard: "G8", reason: "unreadable", phase: incident.Waiting,
 		},
 		{
 			name: "mode observe tells what it would do", policy: "      mode: observe\n", fault: evidence.Service,
-			change: func(w *harness) { w.kill("SQL01") }, guard: "G22", reason: "mode_observe", phase: incident.Reported,
+			change: func(h *harness) { h.kill("SQL01") }, guard: "G22", reason: "mode_observe", phase: incident.Reported,
 		},
 		{
 			name: "mode propose leaves it to a person", policy: "      mode: propose\n", fault: evidence.Service,
-			change: func(w *harness) { w.kill("SQL01") }, guard: "G22", reason: "mode_propose", phase: incident.Proposed,
+			change: func(h *harness) { h.kill("SQL01") }, guard: "G22", reason: "mode_propose", phase: incident.Proposed,
 		},
 		{
 			name: "under weaker limits a cluster that is not the lab is only observed", fault: evidence.Service, policy: weakPolicy,
-			change: func(w *harness) { w.Elsewhere = true; w.advance(11 * time.Second); w.kill("SQL01") }, guard: "G22", reason: "weaker_limits", phase: incident.Reported,
+			change: func(h *harness) { h.Elsewhere = true; h.advance(11 * time.Second); h.kill("SQL01") }, guard: "G22", reason: "weaker_limits", phase: incident.Reported,
 		},
 		{
 			name: "an owner that changed is left to settle", fault: evidence.Service,
-			change: func(w *harness) { w.vms["SQL01"].Owner = "HV2"; w.advance(11 * time.Second); w.kill("SQL01") },
+			change: func(h *harness) { h.vms["SQL01"].Owner = "HV2"; h.advance(11 * time.Second); h.kill("SQL01") },
 			guard:  "G10", reason: "moved", phase: incident.Waiting,
 		},
 		{
 			name: "a stopped service while the node is drained", fault: evidence.Service,
-			change: func(w *harness) { w.kill("SQL01"); w.vms["SQL01"].GroupState = wmi.GroupPending }, guard: "G19", reason: "group_state", phase: incident.Waiting,
+			change: func(h *harness) { h.kill("SQL01"); h.vms["SQL01"].GroupState = wmi.GroupPending }, guard: "G19", reason: "group_state", phase: incident.Waiting,
 		},
 		{
 			name: "the never-touch list knows no upper and lower case", fault: evidence.Service,
-			change: func(w *harness) { w.Config.Receiver.NeverTouch = []string{"HV-Test/sql01"}; w.kill("SQL01") },
+			change: func(h *harness) { h.Config.Receiver.NeverTouch = []string{"HV-Test/sql01"}; h.kill("SQL01") },
 			guard:  "G18", reason: "never_touch", phase: incident.Refused,
 		},
 		{
 			name: "whether the owner's uplink is down is not known", fault: evidence.Network,
-			change: func(w *harness) {
-				w.inject(model.Request{Fault: model.LANBoard, Node: "HV1"})
-				w.edit = func(_ evidence.Query, r *evidence.Snapshot) {
-					r.Uplinks = evidence.Reading[[]wmi.Uplink]{At: w.now, Failure: dial.Other}
+			change: func(h *harness) {
+				h.inject(model.Request{Fault: model.LANBoard, Node: "HV1"})
+				h.edit = func(_ evidence.Query, r *evidence.Snapshot) {
+					r.Uplinks = evidence.Reading[[]wmi.Uplink]{At: h.now, Failure: dial.Other}
 				}
 			},
-			after: func(w *harness) { w.advance(40 * time.Second) }, guard: "G8", reason: "unreadable", phase: incident.Waiting,
+			after: func(h *harness) { h.advance(40 * time.Second) }, guard: "G8", reason: "unreadable", phase: incident.Waiting,
 		},
 		{
 			name: "a lost host is the cluster's", fault: evidence.Host,
-			change: func(w *harness) { w.inject(model.Request{Fault: model.HostPowerOff, Node: "HV1"}) }, guard: "G12", reason: "cluster_first", phase: incident.Waiting,
+			change: func(h *harness) { h.inject(model.Request{Fault: model.HostPowerOff, Node: "HV1"}) }, guard: "G12", reason: "cluster_first", phase: incident.Waiting,
 		},
 	}
 	for _, tt := range tests {
@@ -490,28 +490,28 @@ func TestWhatWasHeldForHoursIsCured(t *testing.T) {
 	}
 	for name, tt := range map[string]struct{ hold, end func(*harness) }{
 		"by a pause that is lifted": {
-			func(w *harness) {
-				w.step(incident.PauseSet{At: incident.At(w.now), Pause: pauseOf("SQL01", w.now.Add(9*time.Hour))})
+			func(h *harness) {
+				h.step(incident.PauseSet{At: incident.At(h.now), Pause: pauseOf("SQL01", h.now.Add(9*time.Hour))})
 			},
-			func(w *harness) { w.step(incident.PauseSet{At: incident.At(w.now), Pause: pauseOf("SQL01", w.now)}) },
+			func(h *harness) { h.step(incident.PauseSet{At: incident.At(h.now), Pause: pauseOf("SQL01", h.now)}) },
 		},
 		"by a pause that ends": {
-			func(w *harness) {
-				w.step(incident.PauseSet{At: incident.At(w.now), Pause: pauseOf("SQL01", w.now.Add(3*time.Hour+time.Minute))})
+			func(h *harness) {
+				h.step(incident.PauseSet{At: incident.At(h.now), Pause: pauseOf("SQL01", h.now.Add(3*time.Hour+time.Minute))})
 			},
-			func(w *harness) { w.advance(time.Minute) },
+			func(h *harness) { h.advance(time.Minute) },
 		},
 		"by a storm": {
-			func(w *harness) {
+			func(h *harness) {
 				for _, vm := range []string{"SQL02", "SQL03", "SQL04"} {
-					w.kill(vm)
+					h.kill(vm)
 				}
 			},
-			func(w *harness) {
+			func(h *harness) {
 				for _, vm := range []string{"SQL02", "SQL03", "SQL04"} {
-					w.serve(vm)
+					h.serve(vm)
 				}
-				w.advance(5 * time.Minute)
+				h.advance(5 * time.Minute)
 			},
 		},
 	} {

@@ -16,19 +16,19 @@ import (
 )
 
 // slowly makes a reading after a while, with the delays of Windows.
-func (w *harness) slowly(wait time.Duration, q evidence.Query, done func(evidence.Snapshot) incident.Event) {
-	after := func(d time.Duration, do func()) { w.queue = append(w.queue, timed{at: w.now.Add(d), apply: do}) }
+func (h *harness) slowly(wait time.Duration, q evidence.Query, done func(evidence.Snapshot) incident.Event) {
+	after := func(d time.Duration, do func()) { h.queue = append(h.queue, timed{at: h.now.Add(d), apply: do}) }
 	after(wait, func() {
-		w.ReadSlowly(gateway.SlowRead{Query: q, Quick: 20 * time.Millisecond, After: after, Done: func(r evidence.Snapshot) {
-			r.Login.Value.Databases = w.vms[q.VM.Name].states(r.Login.Value.Databases)
-			w.step(done(r))
+		h.ReadSlowly(gateway.SlowRead{Query: q, Quick: 20 * time.Millisecond, After: after, Done: func(r evidence.Snapshot) {
+			r.Login.Value.Databases = h.vms[q.VM.Name].states(r.Login.Value.Databases)
+			h.step(done(r))
 		}})
 	})
 }
 
 // takes lets guests and hosts need so long for each answer from now on.
-func (w *harness) takes(guest, hosts time.Duration) {
-	w.Delay = func(of evidence.Source) time.Duration {
+func (h *harness) takes(guest, hosts time.Duration) {
+	h.Delay = func(of evidence.Source) time.Duration {
 		if of == evidence.FromGuest {
 			return guest
 		}
@@ -46,10 +46,10 @@ func TestEachFaultIsRecoveredAtEachSpeed(t *testing.T) {
 		cause func(*harness)
 		want  remedy.Method
 	}{
-		evidence.Service: {func(w *harness) { w.kill("SQL01") }, remedy.StartService},
-		evidence.Hang:    {func(w *harness) { w.stall("SQL01") }, remedy.TerminateProcess},
-		evidence.Guest:   {func(w *harness) { w.hangGuest("SQL01") }, remedy.ResetSystem},
-		evidence.Network: {func(w *harness) { w.inject(model.Request{Fault: model.LANBoard, Node: "HV1"}) }, remedy.MoveGroup},
+		evidence.Service: {func(h *harness) { h.kill("SQL01") }, remedy.StartService},
+		evidence.Hang:    {func(h *harness) { h.stall("SQL01") }, remedy.TerminateProcess},
+		evidence.Guest:   {func(h *harness) { h.hangGuest("SQL01") }, remedy.ResetSystem},
+		evidence.Network: {func(h *harness) { h.inject(model.Request{Fault: model.LANBoard, Node: "HV1"}) }, remedy.MoveGroup},
 	}
 	const ms = time.Millisecond
 	for fault, tc := range faults {

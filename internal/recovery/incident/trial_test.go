@@ -18,19 +18,19 @@ import (
 )
 
 // trials carries out those that are due with a VM's readiness check.
-func (w *harness) trials(id evidence.VM) []evidence.Trial {
-	list := w.state.Trials(id, w.now)
+func (h *harness) trials(id evidence.VM) []evidence.Trial {
+	list := h.state.Trials(id, h.now)
 	for n := range list {
 		for _, q := range list[n].Queries {
-			list[n].Snapshots = append(list[n].Snapshots, w.round(q))
+			list[n].Snapshots = append(list[n].Snapshots, h.round(q))
 		}
 	}
 	return list
 }
 
 // rehearseSlowly makes a readiness check with the delays of Windows, one reading after the other.
-func (w *harness) rehearseSlowly(e incident.DryRun) {
-	done := incident.DryRunDone{VM: e.VM, Trials: w.state.Trials(e.VM, w.now)}
+func (h *harness) rehearseSlowly(e incident.DryRun) {
+	done := incident.DryRunDone{VM: e.VM, Trials: h.state.Trials(e.VM, h.now)}
 	type reading struct {
 		query evidence.Query
 		into  *[]evidence.Snapshot
@@ -44,15 +44,15 @@ func (w *harness) rehearseSlowly(e incident.DryRun) {
 	for _, q := range e.Queries() {
 		todo = append(todo, reading{q, &done.Snapshots})
 	}
-	after := func(d time.Duration, do func()) { w.queue = append(w.queue, timed{at: w.now.Add(d), apply: do}) }
+	after := func(d time.Duration, do func()) { h.queue = append(h.queue, timed{at: h.now.Add(d), apply: do}) }
 	var next func([]reading)
 	next = func(todo []reading) {
 		if len(todo) == 0 {
-			done.At = incident.At(w.now)
-			w.step(done)
+			done.At = incident.At(h.now)
+			h.step(done)
 			return
 		}
-		w.ReadSlowly(gateway.SlowRead{Query: todo[0].query, Quick: 20 * time.Millisecond, After: after, Done: func(r evidence.Snapshot) {
+		h.ReadSlowly(gateway.SlowRead{Query: todo[0].query, Quick: 20 * time.Millisecond, After: after, Done: func(r evidence.Snapshot) {
 			*todo[0].into = append(*todo[0].into, r)
 			next(todo[1:])
 		}})
@@ -87,14 +87,14 @@ func rehearsedHarness(t *testing.T, change func(*harness)) *harness {
 }
 
 // heals fires the alert about SQL01, and reports whether Hypervigil heals the fault.
-func (w *harness) heals(fault evidence.Fault) bool {
-	w.fire("SQL01", fault)
+func (h *harness) heals(fault evidence.Fault) bool {
+	h.fire("SQL01", fault)
 	for range 20 {
-		w.advance(time.Minute)
-		if m := w.vms["SQL01"]; m.serves() && w.Model.Reachable(m.VM) && len(w.commands) > 0 {
-			w.alert("SQL01", false)
+		h.advance(time.Minute)
+		if m := h.vms["SQL01"]; m.serves() && h.Model.Reachable(m.VM) && len(h.commands) > 0 {
+			h.alert("SQL01", false)
 		}
-		if w.only("SQL01", fault).Phase == incident.Healed {
+		if h.only("SQL01", fault).Phase == incident.Healed {
 			return true
 		}
 	}
@@ -112,7 +112,7 @@ func TestReadyMeansHealedAtEachSpeed(t *testing.T) {
 		} {
 			t.Run(fmt.Sprintf("%s, guest %s, hosts %s", cure.fault, speed[0], speed[1]), func(t *testing.T) {
 				t.Parallel()
-				w := rehearsedHarness(t, func(w *harness) { w.takes(speed[0], speed[1]) })
+				w := rehearsedHarness(t, func(h *harness) { h.takes(speed[0], speed[1]) })
 				r := w.rescuer("SQL01", cure.fault, cure.rung)
 				if len(w.commands) > 0 {
 					t.Fatalf("a readiness check sent %v", w.methods())
@@ -135,8 +135,8 @@ func TestReadyMeansHealedAtEachSpeed(t *testing.T) {
 // TestAnswersThatAreTooFarApart: each arrives in time, but that about the VM is old when the cluster has answered.
 func TestAnswersThatAreTooFarApart(t *testing.T) {
 	t.Parallel()
-	w := rehearsedHarness(t, func(w *harness) {
-		w.edit = func(q evidence.Query, r *evidence.Snapshot) {
+	w := rehearsedHarness(t, func(h *harness) {
+		h.edit = func(q evidence.Query, r *evidence.Snapshot) {
 			if q.Last == evidence.FieldViews {
 				for node, v := range r.Views {
 					v.At, v.Took = v.At.Add(-8*time.Second), 8*time.Second
@@ -181,9 +181,9 @@ func TestARightThatIsMissingOrUnknownPreventsNoCommand(t *testing.T) {
 			t.Run(fmt.Sprintf("%s %s", cure.fault, access), func(t *testing.T) {
 				t.Parallel()
 				right := cure.method.Right()
-				w := rehearsedHarness(t, func(w *harness) {
+				w := rehearsedHarness(t, func(h *harness) {
 					lacks := evidence.Rights{right: {Access: access, Why: "a reason"}}
-					w.Rights = map[string]evidence.Rights{"SQL01": lacks, "HV1": lacks}
+					h.Rights = map[string]evidence.Rights{"SQL01": lacks, "HV1": lacks}
 				})
 				r := w.rescuer("SQL01", cure.fault, cure.rung)
 				if r.Ready == (access == evidence.Missing) || !strings.Contains(r.Decisive.Detail+r.Unproven, string(right)) {
@@ -217,23 +217,23 @@ func TestADeniedCommandCountsForEveryVM(t *testing.T) {
 		then func(*harness)
 		want string
 	}{
-		"nothing happens":       {func(w *harness) { w.advance(15 * time.Minute) }, denied},
-		"the receiver restarts": {func(w *harness) { w.crash(time.Second) }, denied},
-		"an operator acknowledges it": {func(w *harness) {
-			w.step(incident.Acknowledged{At: incident.At(w.now), Incident: w.only("SQL01", evidence.Service).ID, By: "ada"})
+		"nothing happens":       {func(h *harness) { h.advance(15 * time.Minute) }, denied},
+		"the receiver restarts": {func(h *harness) { h.crash(time.Second) }, denied},
+		"an operator acknowledges it": {func(h *harness) {
+			h.step(incident.Acknowledged{At: incident.At(h.now), Incident: h.only("SQL01", evidence.Service).ID, By: "ada"})
 		}, unknown},
-		"the guest reports that the right was given": {func(w *harness) {
-			w.Rights = map[string]evidence.Rights{"SQL01": {evidence.ControlServices: {Access: evidence.Missing}}}
-			w.advance(7 * time.Minute)
-			w.Rights = nil
+		"the guest reports that the right was given": {func(h *harness) {
+			h.Rights = map[string]evidence.Rights{"SQL01": {evidence.ControlServices: {Access: evidence.Missing}}}
+			h.advance(7 * time.Minute)
+			h.Rights = nil
 		}, ready},
-		"a start works in another VM": {func(w *harness) {
-			w.refuse = nil
-			w.kill("SQL03")
-			w.fire("SQL03", evidence.Service)
-			w.advance(time.Minute)
-			w.alert("SQL03", false)
-			w.advance(10 * time.Minute)
+		"a start works in another VM": {func(h *harness) {
+			h.refuse = nil
+			h.kill("SQL03")
+			h.fire("SQL03", evidence.Service)
+			h.advance(time.Minute)
+			h.alert("SQL03", false)
+			h.advance(10 * time.Minute)
 		}, ready},
 	} {
 		for _, result := range []remedy.Result{{Sent: true, Answered: true, Code: 2}, {Sent: true, Failure: string(dial.Permission)}} {

@@ -31,7 +31,7 @@ func TestAStartThatFailsIsExplainedByTheGuestsLogs(t *testing.T) {
 		summary string
 	}{
 		{
-			"the account's password has expired", func(w *harness, m *machine) { w.refuse, m.reasons = refused, []model.Event{logon} },
+			"the account's password has expired", func(h *harness, m *machine) { h.refuse, m.reasons = refused, []model.Event{logon} },
 			remedy.Permanent, incident.Escalated, `the account CORP\sql of MSSQLSERVER cannot log on: error 1330, the password has expired (event 7038)`,
 		},
 		{"SQL Server cannot open its files", func(_ *harness, m *machine) {

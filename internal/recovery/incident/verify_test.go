@@ -111,11 +111,11 @@ func TestALongRecoveryHoldsNobodyElse(t *testing.T) {
 // long as the policy says (G31). A later failed reading changes nothing.
 func TestAWordOfAStopIsKept(t *testing.T) {
 	t.Parallel()
-	shut := func(w *harness) {
-		w.warm()
-		w.kill("SQL01")
-		w.vms["SQL01"].shutDown(w.now)
-		w.fire("SQL01", evidence.Service)
+	shut := func(h *harness) {
+		h.warm()
+		h.kill("SQL01")
+		h.vms["SQL01"].shutDown(h.now)
+		h.fire("SQL01", evidence.Service)
 	}
 	w := newHarness(t, actPolicy)
 	shut(w)

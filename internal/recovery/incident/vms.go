@@ -47,8 +47,8 @@ func (m machine) compare(o machine) int {
 }
 
 // Get finds a virtual machine.
-func (s VMs) Get(id evidence.VM) (VM, bool) {
-	vm, ok := s.byID.get(machine(id))
+func (v VMs) Get(id evidence.VM) (VM, bool) {
+	vm, ok := v.byID.get(machine(id))
 	if !ok {
 		return VM{}, false
 	}
@@ -56,15 +56,15 @@ func (s VMs) Get(id evidence.VM) (VM, bool) {
 }
 
 // of is what is known of a VM, which must not be changed; the zero VM if it is unknown.
-func (s VMs) of(id evidence.VM) *VM {
-	vm, _ := s.byID.get(machine(id))
+func (v VMs) of(id evidence.VM) *VM {
+	vm, _ := v.byID.get(machine(id))
 	return orEmpty(vm)
 }
 
 // All yields every virtual machine, in the order of their names.
-func (s VMs) All() iter.Seq2[evidence.VM, VM] {
+func (v VMs) All() iter.Seq2[evidence.VM, VM] {
 	return func(yield func(evidence.VM, VM) bool) {
-		for id, vm := range s.byID.all() {
+		for id, vm := range v.byID.all() {
 			if !yield(evidence.VM(id), *vm) {
 				return
 			}
@@ -73,11 +73,11 @@ func (s VMs) All() iter.Seq2[evidence.VM, VM] {
 }
 
 // Len is how many there are.
-func (s VMs) Len() int { return s.byID.len() }
+func (v VMs) Len() int { return v.byID.len() }
 
 // With is the set with a VM, which replaces the old entry.
-func (s VMs) With(id evidence.VM, vm VM) VMs {
-	s.byID = s.byID.put(machine(id), &vm)
-	s.namesOf = s.indexed(id, &vm)
-	return s
+func (v VMs) With(id evidence.VM, vm VM) VMs {
+	v.byID = v.byID.put(machine(id), &vm)
+	v.namesOf = v.indexed(id, &vm)
+	return v
 }

@@ -20,9 +20,9 @@ const (
 )
 
 // plain lists the methods of the commands that were sent.
-func plain(w *harness) []string {
+func plain(h *harness) []string {
 	var names []string
-	for _, c := range w.commands {
+	for _, c := range h.commands {
 		names = append(names, string(c.Method))
 	}
 	return names
@@ -40,40 +40,40 @@ func TestTheWhitePapersRemedy(t *testing.T) {
 		says  string
 	}{
 		"both":                    {want: []string{move, reset}, phase: incident.Healed},
-		"the move's answer lost":  {set: func(w *harness) { w.loseReply = true }, want: []string{move, reset}, phase: incident.Healed},
-		"the move never arrived":  {set: func(w *harness) { w.dropSend = true }, phase: incident.Escalated, says: "3 readings show no effect"},
-		"the move came to naught": {set: func(w *harness) { w.vms["SQL01"].NextMove.Fails = true }, want: []string{move}, phase: incident.Escalated, says: "did not leave HV1"},
+		"the move's answer lost":  {set: func(h *harness) { h.loseReply = true }, want: []string{move, reset}, phase: incident.Healed},
+		"the move never arrived":  {set: func(h *harness) { h.dropSend = true }, phase: incident.Escalated, says: "3 readings show no effect"},
+		"the move came to naught": {set: func(h *harness) { h.vms["SQL01"].NextMove.Fails = true }, want: []string{move}, phase: incident.Escalated, says: "did not leave HV1"},
 		"the move hangs": {
-			set:  func(w *harness) { w.vms["SQL01"].NextMove.Stuck = true },
+			set:  func(h *harness) { h.vms["SQL01"].NextMove.Stuck = true },
 			want: []string{move}, phase: incident.Escalated, says: "is moving", // a move that saves the VM is not cancelled
 		},
 		"a crash in the move": {
-			while: func(w *harness) { w.crash(20 * time.Second) },
+			while: func(h *harness) { h.crash(20 * time.Second) },
 			want:  []string{move, reset}, phase: incident.Healed,
 		},
 		"a crash right after the reset": {
-			while: func(w *harness) {
-				for n := 0; n < 100 && len(w.commands) < 2; n++ {
-					w.advance(500 * time.Millisecond)
+			while: func(h *harness) {
+				for n := 0; n < 100 && len(h.commands) < 2; n++ {
+					h.advance(500 * time.Millisecond)
 				}
-				w.crash(time.Second)
+				h.crash(time.Second)
 			},
 			want: []string{move, reset}, phase: incident.Healed,
 		},
 		"the guest comes to on the other node": {
-			set: func(w *harness) {
-				m := w.vms["SQL01"]
+			set: func(h *harness) {
+				m := h.vms["SQL01"]
 				m.arrives = func() {
-					w.revive(m)
-					w.alert("SQL01", false)
+					h.revive(m)
+					h.alert("SQL01", false)
 				}
 			},
 			want: []string{move}, phase: incident.Healed,
 		},
 		"somebody restarts it there": {
-			set: func(w *harness) {
-				m := w.vms["SQL01"]
-				m.arrives = func() { w.change(5*time.Second, func() { w.Model.Reset(m.VM) }) }
+			set: func(h *harness) {
+				m := h.vms["SQL01"]
+				m.arrives = func() { h.change(5*time.Second, func() { h.Model.Reset(m.VM) }) }
 			},
 			want: []string{move}, phase: incident.Escalated, says: "another fault of SQL Server began",
 		},
@@ -114,9 +114,9 @@ func TestTheWhitePapersRemedyIsTakenBack(t *testing.T) {
 	t.Parallel()
 	for name, lives := range map[string]func(*harness, *machine){
 		"a heartbeat": func(_ *harness, m *machine) { m.Heartbeat = wmi.HeartbeatOK },
-		"a login": func(w *harness, m *machine) {
-			w.revive(m)
-			w.alert("SQL01", false)
+		"a login": func(h *harness, m *machine) {
+			h.revive(m)
+			h.alert("SQL01", false)
 		},
 	} {
 		w := newHarness(t, actPolicy+"      rungs: {white_paper: act}\n")

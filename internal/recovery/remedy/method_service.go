@@ -76,7 +76,7 @@ func lastingAnswers() map[wmi.ServiceCode]string {
 // (learn.microsoft.com, "StopService method of the Win32_Service class").
 func classifyService(cmd Command, r Result) (cause Cause, why string, ok bool) {
 	code := wmi.ServiceCode(r.Code)
-	if why, duration := lastingAnswers()[code]; duration {
+	if why, permanent := lastingAnswers()[code]; permanent {
 		return Permanent, fmt.Sprintf(why+" (return value %d)", cmd.Service, r.Code), false
 	}
 	switch code {
@@ -183,7 +183,7 @@ func stopped(c Call, r *evidence.Snapshot) Effect {
 
 // stoppedCause finds out by its exit code (winerror.h) why a service stopped again after its start.
 func stoppedCause(code uint32) Cause {
-	if _, duration := winErrors()[strconv.FormatUint(uint64(code), 10)]; duration {
+	if _, permanent := winErrors()[strconv.FormatUint(uint64(code), 10)]; permanent {
 		return Permanent
 	}
 	return GuestBound

@@ -184,7 +184,7 @@ func (o *Overview) unwell() map[Location]bool {
 // SQL Server.
 func (vm *VM) unwell(cluster string, h Headline) map[Location]bool {
 	about, id := map[Location]bool{}, evidence.VM{Cluster: cluster, Name: vm.Name}
-	if slices.ContainsFunc(vm.SQLServers, func(q SQLServer) bool { return q.unreported() && q.Health.State == h.State }) {
+	if slices.ContainsFunc(vm.SQLServers, func(s SQLServer) bool { return s.unreported() && s.Health.State == h.State }) {
 		about[Location{VM: id}] = true
 	}
 	for _, v := range vm.Services {

@@ -42,26 +42,26 @@ func TestThePageAgreesWithThePager(t *testing.T) {
 	volume := overview.Alert{VM: evidence.VM{Cluster: "hv-cl1"}, Name: "ClusterVolumeLost", Severity: "critical", Summary: "No node reaches Volume1.", Description: "Act now. Check the storage."}
 	newVolume := volume
 	newVolume.Since = now
-	unread := func(w fixture) {
-		w.answers("SQL01", func(a *incident.Answer) {
+	unread := func(f fixture) {
+		f.answers("SQL01", func(a *incident.Answer) {
 			a.Up, a.Login = now.Add(-time.Hour), evidence.Reading[evidence.Login]{At: now, Failure: dial.QueryTimeout}
 		})
 	}
-	downAndUnread := func(w fixture) {
-		w.answers("SQL01", func(a *incident.Answer) {
+	downAndUnread := func(f fixture) {
+		f.answers("SQL01", func(a *incident.Answer) {
 			a.Up, a.Login = now.Add(-time.Hour), loginAt(now, evidence.Login{Reason: dial.Refused})
 		})
-		w.answers("SQL03", func(a *incident.Answer) {
+		f.answers("SQL03", func(a *incident.Answer) {
 			a.Up, a.Login = now.Add(-time.Hour), evidence.Reading[evidence.Login]{At: now, Failure: dial.QueryTimeout}
 		})
 	}
-	justUnread := func(w fixture) {
-		w.answers("SQL01", func(a *incident.Answer) {
+	justUnread := func(f fixture) {
+		f.answers("SQL01", func(a *incident.Answer) {
 			a.Up, a.Login = now.Add(-90*time.Second), evidence.Reading[evidence.Login]{At: now, Failure: dial.QueryTimeout}
 		})
 	}
-	acting := func(w fixture) {
-		w.breaks("SQL01", "MSSQLSERVER", evidence.Service, incident.Acting, acting(remedy.RestartService))
+	acting := func(f fixture) {
+		f.breaks("SQL01", "MSSQLSERVER", evidence.Service, incident.Acting, acting(remedy.RestartService))
 	}
 	for _, tt := range []struct {
 		name  string
@@ -94,8 +94,8 @@ func TestThePageAgreesWithThePager(t *testing.T) {
 		{"the alert only starts a recovery", nil, []overview.Alert{recovery}, overview.Healthy, "All 5 SQL Servers are healthy", "No action needed."},
 		{"the incident speaks for its alert", acting, []overview.Alert{unreachable}, overview.Acting, "Hypervigil is recovering SQL01", ""},
 		{"but for no other one", acting, []overview.Alert{unreachable, exporter}, overview.Alerting, "Hypervigil's exporter hv1:9877 does not answer", "Act now"},
-		{"the fault is just over, and its alert still fires", func(w fixture) {
-			w.breaks("SQL01", "MSSQLSERVER", evidence.Service, incident.Healed, func(i *incident.Incident) { i.ClosedAt = now.Add(-time.Minute) })
+		{"the fault is just over, and its alert still fires", func(f fixture) {
+			f.breaks("SQL01", "MSSQLSERVER", evidence.Service, incident.Healed, func(i *incident.Incident) { i.ClosedAt = now.Add(-time.Minute) })
 		}, []overview.Alert{unreachable}, overview.Healthy, "All 5 SQL Servers are healthy", ""},
 	} {
 		w := healthy()

@@ -90,7 +90,7 @@ func (g *AvailabilityGroup) evaluate(o *Overview, cluster string, firing []Alert
 	// Alerts about a group take minutes, and none comes if all its replicas are down.
 	for _, name := range g.VMs {
 		vm := o.VM(evidence.VM{Cluster: cluster, Name: name})
-		if vm != nil && slices.ContainsFunc(vm.SQLServers, func(q SQLServer) bool { return q.Health.State != Healthy }) {
+		if vm != nil && slices.ContainsFunc(vm.SQLServers, func(s SQLServer) bool { return s.Health.State != Healthy }) {
 			g.State, g.Text = Unknown, "no alert, but "+name+" is not healthy"
 			return
 		}

@@ -159,8 +159,8 @@ func unreportedOf(vms []VM) (servers, services []unreported) {
 }
 
 // unreported reports whether it is not healthy, although there is no incident about it. An older receiver does not report its health.
-func (q SQLServer) unreported() bool {
-	return q.Incident == "" && q.Health.State != Healthy && q.Health.State != ""
+func (s SQLServer) unreported() bool {
+	return s.Incident == "" && s.Health.State != Healthy && s.Health.State != ""
 }
 
 // vms lists the VMs of the cluster.

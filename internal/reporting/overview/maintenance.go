@@ -69,19 +69,19 @@ func MaintenancesOf(s *incident.State, now time.Time) Maintenances {
 }
 
 // Headline says what is in maintenance, and whether its pages are muted.
-func (l Maintenances) Headline() Headline {
+func (m Maintenances) Headline() Headline {
 	h := Headline{
 		Title: "Nothing is in maintenance",
 		Text:  "During a maintenance Hypervigil starts no action and pages nobody about it. At the end it reports what is not as before.",
 	}
-	if len(l.Running) > 0 {
-		h.State, h.Title = Paused, display.Plural(len(l.Running), "maintenance")+" are running"
+	if len(m.Running) > 0 {
+		h.State, h.Title = Paused, display.Plural(len(m.Running), "maintenance")+" are running"
 	}
-	if len(l.Running) == 1 {
-		h.Title, h.Until = "Maintenance of "+l.Running[0].Scope(), l.Running[0].Until
+	if len(m.Running) == 1 {
+		h.Title, h.Until = "Maintenance of "+m.Running[0].Scope(), m.Running[0].Until
 	}
-	if l.MutingError != "" {
-		h.State, h.Text = Degraded, MutingFailed(len(l.Running) > 0, l.MutingError)
+	if m.MutingError != "" {
+		h.State, h.Text = Degraded, MutingFailed(len(m.Running) > 0, m.MutingError)
 	}
 	return h
 }

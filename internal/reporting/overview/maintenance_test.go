@@ -14,26 +14,26 @@ import (
 func TestAMaintenanceCallsNobodyAndHidesNothingElse(t *testing.T) {
 	t.Parallel()
 	const maintained = "Maintenance of node HV1 (hv-cl1)" // which runs SQL01 and SQL02
-	down := func(w fixture, vm string) {
-		w.answers(vm, func(a *incident.Answer) {
+	down := func(f fixture, vm string) {
+		f.answers(vm, func(a *incident.Answer) {
 			a.Login, a.Up = loginAt(now, evidence.Login{Reason: dial.Refused}), now.Add(-10*time.Minute)
 		})
 	}
-	nodeDown := func(w fixture, n int) {
-		w.cluster(func(c *incident.Cluster) { c.Seen.Nodes[n].State, c.Seen.Votes = wmi.NodeDown, 2 })
+	nodeDown := func(f fixture, n int) {
+		f.cluster(func(c *incident.Cluster) { c.Seen.Nodes[n].State, c.Seen.Votes = wmi.NodeDown, 2 })
 	}
 	for name, tt := range map[string]struct {
 		do    func(fixture)
 		title string
 		needs bool
 	}{
-		"its node is down":                   {func(w fixture) { nodeDown(w, 0) }, maintained, false},
-		"its SQL Server is down":             {func(w fixture) { down(w, "SQL01") }, maintained, false},
-		"its incident is blocked":            {func(w fixture) { w.breaks("SQL01", "MSSQLSERVER", evidence.Service, incident.Refused) }, maintained, false},
-		"another node is down":               {func(w fixture) { nodeDown(w, 1) }, "All 5 SQL Servers are healthy, but hv-cl1 is degraded", false},
-		"another SQL Server is down as well": {func(w fixture) { down(w, "SQL01"); down(w, "SQL03") }, "SQL Server on SQL03 is down", true},
-		"another incident is blocked":        {func(w fixture) { w.breaks("SQL03", "MSSQLSERVER", evidence.Service, incident.Refused) }, "SQL03 needs you", true},
-		"no alerts arrive":                   {func(w fixture) { w.WatchdogMissing = true }, "Hypervigil is not ready", true},
+		"its node is down":                   {func(f fixture) { nodeDown(f, 0) }, maintained, false},
+		"its SQL Server is down":             {func(f fixture) { down(f, "SQL01") }, maintained, false},
+		"its incident is blocked":            {func(f fixture) { f.breaks("SQL01", "MSSQLSERVER", evidence.Service, incident.Refused) }, maintained, false},
+		"another node is down":               {func(f fixture) { nodeDown(f, 1) }, "All 5 SQL Servers are healthy, but hv-cl1 is degraded", false},
+		"another SQL Server is down as well": {func(f fixture) { down(f, "SQL01"); down(f, "SQL03") }, "SQL Server on SQL03 is down", true},
+		"another incident is blocked":        {func(f fixture) { f.breaks("SQL03", "MSSQLSERVER", evidence.Service, incident.Refused) }, "SQL03 needs you", true},
+		"no alerts arrive":                   {func(f fixture) { f.WatchdogMissing = true }, "Hypervigil is not ready", true},
 	} {
 		w := healthy()
 		w.Maintenances = []*incident.Maintenance{{

@@ -84,8 +84,8 @@ func waits(i *incident.Incident, now time.Time) Turn {
 // overdue reports whether SQL Server has been down for longer than a recovery usually takes.
 func overdue(i *incident.Incident, now time.Time) bool {
 	c, _ := guard.ClassOf(i.Fault)
-	duration := !i.Alert.StartsAt.IsZero() && c.Usual > 0 && now.Sub(i.Alert.StartsAt) > c.Usual
-	return duration && !i.Deliberate && (!accepts(i) || onlyAlerted(i)) && !guard.Any(i.Verdicts, guard.GuestRestarts)
+	longerThanUsual := !i.Alert.StartsAt.IsZero() && c.Usual > 0 && now.Sub(i.Alert.StartsAt) > c.Usual
+	return longerThanUsual && !i.Deliberate && (!accepts(i) || onlyAlerted(i)) && !guard.Any(i.Verdicts, guard.GuestRestarts)
 }
 
 // onlyAlerted reports whether a service has an active alert, but has always worked for Hypervigil. Another exporter may see more.

@@ -16,7 +16,7 @@ func TestAnAlertYieldsToANewerReading(t *testing.T) {
 	t.Parallel()
 	certificate := overview.Alert{VM: evidence.VM{Cluster: "hv-cl1", Name: "SQL01"}, Instance: "MSSQLSERVER", Name: "HypervigilCertificateRefused"}
 	repaired := func(ago time.Duration) func(fixture) {
-		return func(w fixture) { w.answers("SQL01", func(a *incident.Answer) { a.Access.At = now.Add(-ago) }) }
+		return func(f fixture) { f.answers("SQL01", func(a *incident.Answer) { a.Access.At = now.Add(-ago) }) }
 	}
 	for name, tt := range map[string]struct {
 		alert  overview.Alert
@@ -28,16 +28,16 @@ func TestAnAlertYieldsToANewerReading(t *testing.T) {
 		"only the exporter has ever done that": {certificate, func(fixture) {}, ""},
 		"the certificate of a node": {
 			overview.Alert{VM: evidence.VM{Cluster: "hv-cl1"}, Node: "HV1", Name: "HypervigilCertificateRefused"},
-			func(w fixture) {
-				w.cluster(func(c *incident.Cluster) { c.Seen.Access = map[string]incident.Access{"HV1": {At: now}} })
+			func(f fixture) {
+				f.cluster(func(c *incident.Cluster) { c.Seen.Access = map[string]incident.Access{"HV1": {At: now}} })
 			}, "Works again since 03:12:40 UTC.",
 		},
 		"the receiver runs again": {
-			overview.Alert{Name: "HypervigilReceiverDown"}, func(w fixture) { w.Started = now.Add(-time.Minute) }, "Works again since 03:11:40 UTC.",
+			overview.Alert{Name: "HypervigilReceiverDown"}, func(f fixture) { f.Started = now.Add(-time.Minute) }, "Works again since 03:11:40 UTC.",
 		},
 		"Prometheus cannot reach a running receiver": {overview.Alert{Name: "HypervigilReceiverDown"}, func(fixture) {}, ""},
 		"the ledger is written again": {
-			overview.Alert{Name: "HypervigilLedgerNotWritten"}, func(w fixture) { w.WrittenAgain = now }, "Works again since 03:12:40 UTC.",
+			overview.Alert{Name: "HypervigilLedgerNotWritten"}, func(f fixture) { f.WrittenAgain = now }, "Works again since 03:12:40 UTC.",
 		},
 		"a node is up again": {overview.Alert{VM: evidence.VM{Cluster: "hv-cl1"}, Node: "HV1", Name: "ClusterNodeDown"}, func(fixture) {}, "This is over."},
 	} {
@@ -57,16 +57,16 @@ func TestAnAlertYieldsToANewerReading(t *testing.T) {
 func TestOnlySilenceGetsGrace(t *testing.T) {
 	t.Parallel()
 	fails := func(ago time.Duration, reason, failure dial.Reason) func(fixture) {
-		return func(w fixture) {
-			w.answers("SQL01", func(a *incident.Answer) {
+		return func(f fixture) {
+			f.answers("SQL01", func(a *incident.Answer) {
 				a.Up, a.Failing, a.Login = now.Add(-20*time.Second), now.Add(-ago), loginAt(now.Add(-ago), evidence.Login{Reason: reason})
 				a.Login.Failure = failure
 			})
 		}
 	}
 	lost := func(ago time.Duration) func(fixture) {
-		return func(w fixture) {
-			w.cluster(func(c *incident.Cluster) { c.Seen.Lost = map[string]time.Time{"HV1": now.Add(-ago)} })
+		return func(f fixture) {
+			f.cluster(func(c *incident.Cluster) { c.Seen.Lost = map[string]time.Time{"HV1": now.Add(-ago)} })
 		}
 	}
 	for name, tt := range map[string]struct {
@@ -78,7 +78,7 @@ func TestOnlySilenceGetsGrace(t *testing.T) {
 		"its certificate is rejected":      {fails(time.Second, "", dial.TLS), overview.Unknown},
 		"its node is lost":                 {lost(time.Second), overview.Unknown},
 		"it answers although its node is":  {lost(time.Minute), overview.Healthy},
-		"its cluster has just lost quorum": {func(w fixture) { w.cluster(func(c *incident.Cluster) { c.Seen.QuorumLost = now }) }, overview.Unknown},
+		"its cluster has just lost quorum": {func(f fixture) { f.cluster(func(c *incident.Cluster) { c.Seen.QuorumLost = now }) }, overview.Unknown},
 	} {
 		w := healthy()
 		tt.change(w)

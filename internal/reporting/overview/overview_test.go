@@ -71,24 +71,24 @@ func loginAt(at time.Time, l evidence.Login) evidence.Reading[evidence.Login] {
 }
 
 // answers changes what the SQL Server of a VM last answered.
-func (w fixture) answers(name string, change func(*incident.Answer)) {
+func (f fixture) answers(name string, change func(*incident.Answer)) {
 	id := evidence.VM{Cluster: "hv-cl1", Name: name}
-	known, _ := w.VMs.Get(id)
+	known, _ := f.VMs.Get(id)
 	known.Answers = maps.Clone(known.Answers)
 	a := known.Answers["MSSQLSERVER"]
 	change(&a)
 	known.Answers["MSSQLSERVER"] = a
-	w.VMs = w.VMs.With(id, known)
+	f.VMs = f.VMs.With(id, known)
 }
 
-func (w fixture) cluster(change func(*incident.Cluster)) {
-	c := w.Clusters["hv-cl1"]
+func (f fixture) cluster(change func(*incident.Cluster)) {
+	c := f.Clusters["hv-cl1"]
 	change(&c)
-	w.Clusters["hv-cl1"] = c
+	f.Clusters["hv-cl1"] = c
 }
 
-func (w fixture) owns(vm *config.VirtualMachine, node string, since time.Time) {
-	w.cluster(func(c *incident.Cluster) {
+func (f fixture) owns(vm *config.VirtualMachine, node string, since time.Time) {
+	f.cluster(func(c *incident.Cluster) {
 		if c.Owners == nil {
 			c.Owners = map[string][]guard.Ownership{}
 		}
@@ -97,15 +97,15 @@ func (w fixture) owns(vm *config.VirtualMachine, node string, since time.Time) {
 }
 
 // breaks opens an incident.
-func (w fixture) breaks(vm, instance string, f evidence.Fault, p incident.Phase, change ...func(*incident.Incident)) {
+func (f fixture) breaks(vm, instance string, fault evidence.Fault, p incident.Phase, change ...func(*incident.Incident)) {
 	i := incident.Incident{
-		ID: strings.Join([]string{vm, instance, string(f)}, "."), Subject: evidence.Subject{VM: evidence.VM{Cluster: "hv-cl1", Name: vm}, Instance: instance, Fault: f},
+		ID: strings.Join([]string{vm, instance, string(fault)}, "."), Subject: evidence.Subject{VM: evidence.VM{Cluster: "hv-cl1", Name: vm}, Instance: instance, Fault: fault},
 		Phase: p, OpenedAt: now.Add(-3 * time.Minute), Alert: incident.Alert{Labels: map[string]string{"severity": "critical"}, Firing: true},
 	}
 	for _, c := range change {
 		c(&i)
 	}
-	w.Incidents = w.Incidents.With(i)
+	f.Incidents = f.Incidents.With(i)
 }
 
 func verdict(v guard.Verdict) func(*incident.Incident) {
@@ -143,143 +143,143 @@ func TestTheHeadlineAnswersWhetherAnOperatorIsNeeded(t *testing.T) {
 	}{
 		{"all is well", func(fixture) {}, overview.Healthy, false, "All 5 SQL Servers are healthy", "4 VMs in 1 cluster"},
 		{
-			"a plan waits for approval", func(w fixture) {
-				w.breaks("SQL03", vm, evidence.Network, incident.Proposed, offered(remedy.LiveMigrate, "HV1"))
+			"a plan waits for approval", func(f fixture) {
+				f.breaks("SQL03", vm, evidence.Network, incident.Proposed, offered(remedy.LiveMigrate, "HV1"))
 			},
 			overview.NeedsApproval, true, "SQL03 needs your approval", "The other 4 SQL Servers are healthy.",
 		},
 		{
-			"a plan that nobody can approve", func(w fixture) { w.breaks("SQL03", vm, evidence.Network, incident.Proposed) },
+			"a plan that nobody can approve", func(f fixture) { f.breaks("SQL03", vm, evidence.Network, incident.Proposed) },
 			overview.Escalated, true, "SQL03 needs you", "",
 		},
 		{
-			"Hypervigil acts by itself", func(w fixture) {
-				w.breaks("SQL01", sql, evidence.Service, incident.Acting, acting(remedy.RestartService))
+			"Hypervigil acts by itself", func(f fixture) {
+				f.breaks("SQL01", sql, evidence.Service, incident.Acting, acting(remedy.RestartService))
 			},
 			overview.Acting, false, "Hypervigil is recovering SQL01", "No action needed. The other 4",
 		},
 		{
-			"one of two SQL Servers", func(w fixture) { w.breaks("SQL02", "SALES", evidence.Hang, incident.Confirming) },
+			"one of two SQL Servers", func(f fixture) { f.breaks("SQL02", "SALES", evidence.Hang, incident.Confirming) },
 			overview.Confirming, false, "Hypervigil is checking SQL02", "",
 		},
 		{
-			"blocked while SQL Server is down", func(w fixture) {
-				w.breaks("SQL01", sql, evidence.Service, incident.Refused, verdict(guard.Verdict{Guard: "G18", Outcome: guard.Refuse, Detail: "never touch"}))
+			"blocked while SQL Server is down", func(f fixture) {
+				f.breaks("SQL01", sql, evidence.Service, incident.Refused, verdict(guard.Verdict{Guard: "G18", Outcome: guard.Refuse, Detail: "never touch"}))
 			}, overview.Blocked, true, "SQL01 needs you", "",
 		},
-		{"stopped on purpose", func(w fixture) {
-			w.breaks("SQL01", sql, evidence.Service, incident.Refused, func(i *incident.Incident) { i.Deliberate = true })
+		{"stopped on purpose", func(f fixture) {
+			f.breaks("SQL01", sql, evidence.Service, incident.Refused, func(i *incident.Incident) { i.Deliberate = true })
 		}, overview.Stopped, false, "SQL Server on SQL01 was stopped on purpose", "No action needed."},
-		{"SQL Server came back by itself", func(w fixture) {
-			w.breaks("SQL01", sql, evidence.Hang, incident.Verifying, up)
+		{"SQL Server came back by itself", func(f fixture) {
+			f.breaks("SQL01", sql, evidence.Hang, incident.Verifying, up)
 		}, overview.Confirming, false, "Hypervigil is checking SQL01", "No action needed yet."},
-		{"stopped on purpose, and another VM has a fault", func(w fixture) {
-			w.breaks("SQL01", sql, evidence.Service, incident.Refused, func(i *incident.Incident) { i.Deliberate = true })
-			w.breaks("SQL03", vm, evidence.Guest, incident.Waiting)
+		{"stopped on purpose, and another VM has a fault", func(f fixture) {
+			f.breaks("SQL01", sql, evidence.Service, incident.Refused, func(i *incident.Incident) { i.Deliberate = true })
+			f.breaks("SQL03", vm, evidence.Guest, incident.Waiting)
 		}, overview.Waiting, false, "Hypervigil waits before it acts on SQL03", "No action needed yet."},
-		{"a wait in mode observe, after which Hypervigil does nothing", func(w fixture) {
-			w.breaks("SQL03", vm, evidence.Guest, incident.Waiting, verdict(guard.Verdict{Guard: "G22", Outcome: guard.Refuse, Reason: "mode_observe"}))
+		{"a wait in mode observe, after which Hypervigil does nothing", func(f fixture) {
+			f.breaks("SQL03", vm, evidence.Guest, incident.Waiting, verdict(guard.Verdict{Guard: "G22", Outcome: guard.Refuse, Reason: "mode_observe"}))
 		}, overview.Waiting, false, "The guest OS of SQL03 does not respond", "No action needed yet, but Hypervigil will only report this fault."},
 		{
-			"reported only while SQL Server is down", func(w fixture) { w.breaks("SQL01", sql, evidence.Service, incident.Reported) },
+			"reported only while SQL Server is down", func(f fixture) { f.breaks("SQL01", sql, evidence.Service, incident.Reported) },
 			overview.Reported, true, "SQL01 needs you", "",
 		},
 		{
-			"reported only while SQL Server works", func(w fixture) {
-				w.breaks("SQL01", sql, evidence.Resource, incident.Reported, func(i *incident.Incident) {
+			"reported only while SQL Server works", func(f fixture) {
+				f.breaks("SQL01", sql, evidence.Resource, incident.Reported, func(i *incident.Incident) {
 					i.Alert.Labels = map[string]string{"severity": "warning"}
 					up(i)
 				})
 			}, overview.Reported, false, "SQL Server on SQL01 has too little CPU time or memory", "",
 		},
 		{
-			"escalated, and somebody works on it", func(w fixture) {
-				w.breaks("SQL01", sql, evidence.Service, incident.Escalated, func(i *incident.Incident) {
+			"escalated, and somebody works on it", func(f fixture) {
+				f.breaks("SQL01", sql, evidence.Service, incident.Escalated, func(i *incident.Incident) {
 					i.Acked = true
 					i.Timeline = []incident.Entry{{Event: "acknowledged", Detail: "by ada"}}
 				})
 			}, overview.Escalated, false, "ada is working on SQL01", "",
 		},
-		{"taken over", func(w fixture) {
-			w.breaks("SQL01", sql, evidence.Service, incident.Reported, func(i *incident.Incident) { i.TakenOver = &incident.Takeover{By: "ada"} })
+		{"taken over", func(f fixture) {
+			f.breaks("SQL01", sql, evidence.Service, incident.Reported, func(i *incident.Incident) { i.TakenOver = &incident.Takeover{By: "ada"} })
 		}, overview.Reported, false, "ada is working on SQL01", "No action needed."},
-		{"a short wait", func(w fixture) {
-			w.breaks("SQL01", sql, evidence.Service, incident.Waiting, verdict(guard.Verdict{Guard: "G14", Outcome: guard.Hold, Until: now.Add(time.Minute)}))
+		{"a short wait", func(f fixture) {
+			f.breaks("SQL01", sql, evidence.Service, incident.Waiting, verdict(guard.Verdict{Guard: "G14", Outcome: guard.Hold, Until: now.Add(time.Minute)}))
 		}, overview.Waiting, false, "Hypervigil waits before it acts on SQL01", ""},
-		{"a long wait", func(w fixture) {
-			w.breaks("SQL01", sql, evidence.Service, incident.Waiting, verdict(guard.Verdict{Guard: "G14", Outcome: guard.Hold, Until: now.Add(time.Hour)}))
+		{"a long wait", func(f fixture) {
+			f.breaks("SQL01", sql, evidence.Service, incident.Waiting, verdict(guard.Verdict{Guard: "G14", Outcome: guard.Hold, Until: now.Add(time.Hour)}))
 		}, overview.Waiting, true, "SQL01 needs you", ""},
-		{"a long wait before the fault is confirmed", func(w fixture) {
-			w.breaks("SQL01", sql, evidence.Service, incident.Waiting, func(i *incident.Incident) {
+		{"a long wait before the fault is confirmed", func(f fixture) {
+			f.breaks("SQL01", sql, evidence.Service, incident.Waiting, func(i *incident.Incident) {
 				i.Verdicts = []guard.Verdict{
 					{Guard: "G14", Outcome: guard.Hold, Until: now.Add(time.Hour)}, {Guard: "G8", Outcome: guard.Hold, Reason: "more_rounds"},
 				}
 			})
 		}, overview.Confirming, false, "Hypervigil is checking SQL01", "No action needed yet."},
-		{"a long wait behind a short one", func(w fixture) {
-			w.breaks("SQL01", sql, evidence.Service, incident.Waiting, func(i *incident.Incident) {
+		{"a long wait behind a short one", func(f fixture) {
+			f.breaks("SQL01", sql, evidence.Service, incident.Waiting, func(i *incident.Incident) {
 				i.Verdicts = []guard.Verdict{{Guard: "G5", Outcome: guard.Hold, Until: now.Add(time.Minute)}, {Guard: "G14", Outcome: guard.Hold, Until: now.Add(time.Hour)}}
 			})
 		}, overview.Waiting, true, "SQL01 needs you", ""},
-		{"healthy again, and still watched", func(w fixture) {
-			w.breaks("SQL01", sql, evidence.Service, incident.Verifying, acting(remedy.RestartService), func(i *incident.Incident) {
+		{"healthy again, and still watched", func(f fixture) {
+			f.breaks("SQL01", sql, evidence.Service, incident.Verifying, acting(remedy.RestartService), func(i *incident.Incident) {
 				i.HealthyAt, i.Healthy = now.Add(-time.Minute), 3
 			})
 		}, overview.Healed, false, "SQL01 is healthy again", "No action needed. All 5 SQL Servers are healthy."},
-		{"two faults", func(w fixture) {
-			w.breaks("SQL01", sql, evidence.Service, incident.Escalated)
-			w.breaks("SQL03", sql, evidence.Service, incident.Proposed, offered(remedy.RestartService, ""))
+		{"two faults", func(f fixture) {
+			f.breaks("SQL01", sql, evidence.Service, incident.Escalated)
+			f.breaks("SQL03", sql, evidence.Service, incident.Proposed, offered(remedy.RestartService, ""))
 		}, overview.Escalated, true, "2 faults need you", "SQL Server on SQL01 is down."},
 		{
-			"no alerts arrive", func(w fixture) { w.WatchdogMissing = true },
+			"no alerts arrive", func(f fixture) { f.WatchdogMissing = true },
 			overview.NotReady, true, "Hypervigil is not ready", "No alerts arrive from Alertmanager",
 		},
-		{"paused", func(w fixture) {
-			w.Pauses["p"] = guard.Pause{ID: "p", Owner: "oncall1", Reason: "storage maintenance", Expires: now.Add(time.Hour)}
+		{"paused", func(f fixture) {
+			f.Pauses["p"] = guard.Pause{ID: "p", Owner: "oncall1", Reason: "storage maintenance", Expires: now.Add(time.Hour)}
 		}, overview.Paused, false, "Automatic recovery is paused", "By oncall1: storage maintenance."},
-		{"a pause that is over", func(w fixture) {
-			w.Pauses["p"] = guard.Pause{ID: "p", Expires: now.Add(-time.Second)}
+		{"a pause that is over", func(f fixture) {
+			f.Pauses["p"] = guard.Pause{ID: "p", Expires: now.Add(-time.Second)}
 		}, overview.Healthy, false, "All 5 SQL Servers are healthy", ""},
 		{
-			"a failed action is not acknowledged", func(w fixture) {
-				w.breaks("SQL01", sql, evidence.Service, incident.Escalated, func(i *incident.Incident) { i.ClosedAt, i.Latches = now.Add(-48*time.Hour), true })
+			"a failed action is not acknowledged", func(f fixture) {
+				f.breaks("SQL01", sql, evidence.Service, incident.Escalated, func(i *incident.Incident) { i.ClosedAt, i.Latches = now.Add(-48*time.Hour), true })
 			}, overview.RecoveryOff, true, "Automatic recovery of SQL01 is off", "until you allow it again",
 		},
-		{"a drained node", func(w fixture) {
-			w.cluster(func(c *incident.Cluster) {
+		{"a drained node", func(f fixture) {
+			f.cluster(func(c *incident.Cluster) {
 				c.Seen.Nodes = []wmi.Node{{Name: "HV1"}, {Name: "HV2", Status: wmi.NodeDrainCompleted}}
 			})
 		}, overview.Degraded, false, "All 5 SQL Servers are healthy, but hv-cl1 is degraded", "HV2: drained."},
-		{"no quorum", func(w fixture) {
-			w.cluster(func(c *incident.Cluster) { c.Seen.At = now.Add(-time.Hour) })
+		{"no quorum", func(f fixture) {
+			f.cluster(func(c *incident.Cluster) { c.Seen.At = now.Add(-time.Hour) })
 		}, overview.Down, true, "hv-cl1 has no quorum", "The cluster runs no VM without it. Act now."},
-		{"a SQL Server that has just stopped answering", func(w fixture) {
-			w.answers("SQL04", func(a *incident.Answer) { a.Up = now.Add(-90 * time.Second) })
+		{"a SQL Server that has just stopped answering", func(f fixture) {
+			f.answers("SQL04", func(a *incident.Answer) { a.Up = now.Add(-90 * time.Second) })
 		}, overview.Unknown, false, "Unknown whether SQL Server on SQL04 works", "Not read since 03:11:10 UTC. No action needed yet"},
-		{"a SQL Server that rejects the password", func(w fixture) {
-			w.answers("SQL04", func(a *incident.Answer) {
+		{"a SQL Server that rejects the password", func(f fixture) {
+			f.answers("SQL04", func(a *incident.Answer) {
 				a.Login, a.Up = evidence.Reading[evidence.Login]{At: now, Failure: dial.Auth}, now.Add(-time.Hour)
 			})
 		}, overview.Unknown, true, "Unknown whether SQL Server on SQL04 works", "password rejected"},
-		{"a SQL Server without an alert", func(w fixture) {
-			w.answers("SQL04", func(a *incident.Answer) {
+		{"a SQL Server without an alert", func(f fixture) {
+			f.answers("SQL04", func(a *incident.Answer) {
 				a.Login, a.Up = loginAt(now, evidence.Login{Reason: dial.LoginTimeout}), now.Add(-3*time.Minute)
 			})
 		}, overview.Down, true, "SQL Server on SQL04 is down", "Act now: no alert has started a recovery, so Hypervigil does nothing about it. The other 4"},
-		{"one with an incident, and one without", func(w fixture) {
-			w.breaks("SQL01", sql, evidence.Hang, incident.Escalated)
-			w.answers("SQL04", func(a *incident.Answer) { a.Up = now.Add(-3 * time.Minute) })
+		{"one with an incident, and one without", func(f fixture) {
+			f.breaks("SQL01", sql, evidence.Hang, incident.Escalated)
+			f.answers("SQL04", func(a *incident.Answer) { a.Up = now.Add(-3 * time.Minute) })
 		}, overview.Escalated, true, "Unknown whether SQL Server on SQL04 works, and SQL01 needs you", "logins. Unknown whether SQL Server on SQL04 works. "},
-		{"a port that refuses", func(w fixture) {
-			w.answers("SQL04", func(a *incident.Answer) { a.Login = loginAt(now, evidence.Login{Reason: dial.Refused}) })
+		{"a port that refuses", func(f fixture) {
+			f.answers("SQL04", func(a *incident.Answer) { a.Login = loginAt(now, evidence.Login{Reason: dial.Refused}) })
 		}, overview.Down, false, "SQL Server on SQL04 is down", "waits for the alert"},
-		{"a suspect database", func(w fixture) {
-			w.answers("SQL04", func(a *incident.Answer) {
+		{"a suspect database", func(f fixture) {
+			f.answers("SQL04", func(a *incident.Answer) {
 				a.Worse = map[string]incident.WorseDatabase{"sales": {State: "SUSPECT", Since: now.Add(-time.Hour)}}
 			})
 		}, overview.Degraded, true, "SQL Server on SQL04 has a database that cannot be used", "Database sales is suspect. Act now"},
 		{
-			"nothing is configured", func(w fixture) { w.Config = &config.Config{} },
+			"nothing is configured", func(f fixture) { f.Config = &config.Config{} },
 			overview.Unknown, false, "No VMs are configured", "hypervigil.yml",
 		},
 	} {
@@ -352,50 +352,50 @@ func TestOneCauseIsOneRow(t *testing.T) {
 		do   func(fixture)
 		want []string
 	}{
-		{"the uplink of a node", func(w fixture) {
-			w.breaks("SQL03", vm, evidence.Network, incident.Proposed, offered(remedy.LiveMigrate, "HV1"))
-			w.breaks("SQL04", vm, evidence.Network, incident.Confirming)
+		{"the uplink of a node", func(f fixture) {
+			f.breaks("SQL03", vm, evidence.Network, incident.Proposed, offered(remedy.LiveMigrate, "HV1"))
+			f.breaks("SQL04", vm, evidence.Network, incident.Confirming)
 		}, []string{"2 VMs on node HV2 have no network connection"}},
-		{"the uplink of a node, which was read", func(w fixture) {
-			w.breaks("SQL03", vm, evidence.Network, incident.Waiting, uplinkLost)
+		{"the uplink of a node, which was read", func(f fixture) {
+			f.breaks("SQL03", vm, evidence.Network, incident.Waiting, uplinkLost)
 		}, []string{"SQL03 has no network connection (uplink Ethernet 2 of the node is disconnected)"}},
-		{"a SQL Server that accepts logins again", func(w fixture) {
-			w.breaks("SQL03", "MSSQLSERVER", evidence.Hang, incident.Verifying, up)
+		{"a SQL Server that accepts logins again", func(f fixture) {
+			f.breaks("SQL03", "MSSQLSERVER", evidence.Hang, incident.Verifying, up)
 		}, []string{"SQL Server on SQL03 did not accept logins"}},
-		{"two nodes", func(w fixture) {
-			w.breaks("SQL01", vm, evidence.Network, incident.Confirming)
-			w.breaks("SQL04", vm, evidence.Network, incident.Confirming)
+		{"two nodes", func(f fixture) {
+			f.breaks("SQL01", vm, evidence.Network, incident.Confirming)
+			f.breaks("SQL04", vm, evidence.Network, incident.Confirming)
 		}, []string{"SQL01 has no network connection", "SQL04 has no network connection"}},
-		{"a lost node", func(w fixture) {
+		{"a lost node", func(f fixture) {
 			for _, name := range []string{"SQL01", "SQL02"} {
-				w.breaks(name, vm, evidence.Host, incident.Waiting, func(i *incident.Incident) { i.OwnerBefore = "HV1" })
+				f.breaks(name, vm, evidence.Host, incident.Waiting, func(i *incident.Incident) { i.OwnerBefore = "HV1" })
 			}
 		}, []string{"Node HV1 of hv-cl1 is down: 2 VMs affected"}},
-		{"VMs that the cluster has given up", func(w fixture) {
+		{"VMs that the cluster has given up", func(f fixture) {
 			for _, name := range []string{"SQL01", "SQL02"} {
-				w.breaks(name, vm, evidence.Host, incident.Waiting, seenUp(wmi.Group{State: wmi.GroupFailed}))
+				f.breaks(name, vm, evidence.Host, incident.Waiting, seenUp(wmi.Group{State: wmi.GroupFailed}))
 			}
 		}, []string{"hv-cl1 does not run 2 VMs"}},
-		{"VMs that the cluster is starting", func(w fixture) {
+		{"VMs that the cluster is starting", func(f fixture) {
 			for _, name := range []string{"SQL01", "SQL02"} {
-				w.breaks(name, vm, evidence.Host, incident.Waiting, seenUp(wmi.Group{State: wmi.GroupPending}))
+				f.breaks(name, vm, evidence.Host, incident.Waiting, seenUp(wmi.Group{State: wmi.GroupPending}))
 			}
 		}, []string{"2 VMs in hv-cl1 are not back yet"}},
-		{"one VM that the cluster has given up", func(w fixture) {
-			w.breaks("SQL01", vm, evidence.Host, incident.Waiting, seenUp(wmi.Group{State: wmi.GroupFailed}))
+		{"one VM that the cluster has given up", func(f fixture) {
+			f.breaks("SQL01", vm, evidence.Host, incident.Waiting, seenUp(wmi.Group{State: wmi.GroupFailed}))
 		}, []string{"hv-cl1 does not run SQL01"}},
-		{"a storm", func(w fixture) {
-			w.breaks("SQL01", "MSSQLSERVER", evidence.Service, incident.Waiting, storm)
-			w.breaks("SQL03", "MSSQLSERVER", evidence.Hang, incident.Waiting, storm)
-			w.breaks("SQL04", vm, evidence.Guest, incident.Waiting, storm)
+		{"a storm", func(f fixture) {
+			f.breaks("SQL01", "MSSQLSERVER", evidence.Service, incident.Waiting, storm)
+			f.breaks("SQL03", "MSSQLSERVER", evidence.Hang, incident.Waiting, storm)
+			f.breaks("SQL04", vm, evidence.Guest, incident.Waiting, storm)
 		}, []string{"Many VMs in hv-cl1 fail at once"}},
-		{"what another incident explains", func(w fixture) {
-			w.breaks("SQL02", vm, evidence.Guest, incident.Confirming)
-			w.breaks("SQL02", "SALES", evidence.Service, incident.Waiting, func(i *incident.Incident) { i.ExplainedBy = "SQL02.-.guest" })
+		{"what another incident explains", func(f fixture) {
+			f.breaks("SQL02", vm, evidence.Guest, incident.Confirming)
+			f.breaks("SQL02", "SALES", evidence.Service, incident.Waiting, func(i *incident.Incident) { i.ExplainedBy = "SQL02.-.guest" })
 		}, []string{"The guest OS of SQL02 does not respond"}},
-		{"two crashes", func(w fixture) {
-			w.breaks("SQL01", "MSSQLSERVER", evidence.Service, incident.Acting)
-			w.breaks("SQL03", "MSSQLSERVER", evidence.Service, incident.Escalated)
+		{"two crashes", func(f fixture) {
+			f.breaks("SQL01", "MSSQLSERVER", evidence.Service, incident.Acting)
+			f.breaks("SQL03", "MSSQLSERVER", evidence.Service, incident.Escalated)
 		}, []string{"SQL Server on SQL03 is down", "SQL Server on SQL01 is down"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -488,10 +488,10 @@ func TestRecoveryOnHold(t *testing.T) {
 		onHold int
 	}{
 		"nothing":              {func(fixture) {}, 0},
-		"a pause of one VM":    {func(w fixture) { w.Pauses["p"] = guard.Pause{ID: "p", Cluster: "hv-cl1", VM: "SQL01"} }, 1},
-		"a pause of an action": {func(w fixture) { w.Pauses["p"] = guard.Pause{ID: "p", Rung: remedy.LiveMigrate} }, 0},
-		"a storm":              {func(w fixture) { w.cluster(func(c *incident.Cluster) { c.LastStorm = now.Add(-time.Minute) }) }, 4},
-		"no alerts":            {func(w fixture) { w.WatchdogMissing = true }, 4},
+		"a pause of one VM":    {func(f fixture) { f.Pauses["p"] = guard.Pause{ID: "p", Cluster: "hv-cl1", VM: "SQL01"} }, 1},
+		"a pause of an action": {func(f fixture) { f.Pauses["p"] = guard.Pause{ID: "p", Rung: remedy.LiveMigrate} }, 0},
+		"a storm":              {func(f fixture) { f.cluster(func(c *incident.Cluster) { c.LastStorm = now.Add(-time.Minute) }) }, 4},
+		"no alerts":            {func(f fixture) { f.WatchdogMissing = true }, 4},
 	} {
 		w := healthy()
 		tt.do(w)

@@ -21,15 +21,15 @@ type Obstacle struct {
 }
 
 // Describe returns the reason with the VMs that it applies to.
-func (b Obstacle) Describe() string {
-	who := b.First
-	if b.VMs > 1 {
-		who += " and " + display.Plural(b.VMs-1, "other VM")
+func (o Obstacle) Describe() string {
+	who := o.First
+	if o.VMs > 1 {
+		who += " and " + display.Plural(o.VMs-1, "other VM")
 	}
-	if b.Services > 1 {
-		who += " and " + display.Plural(b.Services-1, "other service")
+	if o.Services > 1 {
+		who += " and " + display.Plural(o.Services-1, "other service")
 	}
-	return who + ": " + b.Text
+	return who + ": " + o.Text
 }
 
 // obstacles lists each reason once.
@@ -44,22 +44,22 @@ type obstacleKey struct {
 }
 
 // of returns the entry for the result of a safety check. name is what it applies to.
-func (l *obstacles) of(name string, v guard.Verdict, now time.Time) *Obstacle {
+func (o *obstacles) of(name string, v guard.Verdict, now time.Time) *Obstacle {
 	key := obstacleKey{v.Guard, v.Reason, v.Until.Truncate(time.Minute)}
 	if v.Until.Sub(now) < slack { // the check only needs a new reading
 		key.until, v.Until = time.Time{}, time.Time{}
 	}
-	if l.index == nil {
-		l.index = map[obstacleKey]int{}
+	if o.index == nil {
+		o.index = map[obstacleKey]int{}
 	}
-	if _, known := l.index[key]; !known {
-		l.index[key] = len(l.list)
-		l.list = append(l.list, Obstacle{First: name, Text: v.Detail, Until: v.Until.UTC()})
+	if _, known := o.index[key]; !known {
+		o.index[key] = len(o.list)
+		o.list = append(o.list, Obstacle{First: name, Text: v.Detail, Until: v.Until.UTC()})
 	}
-	return &l.list[l.index[key]]
+	return &o.list[o.index[key]]
 }
 
-func (l *obstacles) first() []Obstacle { return l.list[:min(len(l.list), maxMissing)] }
+func (o *obstacles) first() []Obstacle { return o.list[:min(len(o.list), maxMissing)] }
 
 // recovery counts the VMs by what Hypervigil would do if they failed now: act, propose, observe or OnHold. It also adds the reasons why it
 // would not act as far as the policy allows.

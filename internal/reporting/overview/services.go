@@ -74,28 +74,28 @@ func (c *counter) service(id evidence.VM, vm *config.VirtualMachine, name string
 }
 
 // Shown is the state that marks the service in a list.
-func (v Service) Shown() State {
-	if v.State == Healthy && v.Latch != "" {
+func (s Service) Shown() State {
+	if s.State == Healthy && s.Latch != "" {
 		return RecoveryOff
 	}
-	return v.State
+	return s.State
 }
 
 // unreported reports whether it is not healthy, although there is no incident about it.
-func (v Service) unreported() bool {
-	return v.Incident == "" && v.State != Healthy && v.State != Stopped
+func (s Service) unreported() bool {
+	return s.Incident == "" && s.State != Healthy && s.State != Stopped
 }
 
 // add adds a service to a VM. It shows in the state of the VM unless something is wrong with SQL Server or the VM itself.
-func (vm *VM) add(v Service) {
-	state := v.Shown()
+func (vm *VM) add(s Service) {
+	state := s.Shown()
 	if state == RecoveryOff {
 		state = Degraded // that of the VM is not off
 	}
 	if ranks[state] < ranks[vm.State] && (vm.ByService != "" || vm.State == Paused || settled(vm.State)) {
-		vm.State, vm.Text, vm.Incident, vm.ByService = state, v.Name+": "+v.Text, v.Incident, v.Name
+		vm.State, vm.Text, vm.Incident, vm.ByService = state, s.Name+": "+s.Text, s.Incident, s.Name
 	}
-	vm.Services = append(vm.Services, v)
+	vm.Services = append(vm.Services, s)
 }
 
 // settled reports whether nothing is broken in a state, or only on purpose.

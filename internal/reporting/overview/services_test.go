@@ -28,18 +28,18 @@ func serving() fixture {
 }
 
 // checked sets the newest check of a service in SQL01, which last worked some time ago.
-func (w fixture) checked(service string, worked time.Duration, l evidence.Login) {
-	known, _ := w.VMs.Get(sql01)
+func (f fixture) checked(service string, worked time.Duration, l evidence.Login) {
+	known, _ := f.VMs.Get(sql01)
 	known.Answers = maps.Clone(known.Answers)
 	known.Answers[service] = incident.Answer{Login: loginAt(now, l), Up: now.Add(-worked)}
-	w.VMs = w.VMs.With(sql01, known)
+	f.VMs = f.VMs.With(sql01, known)
 }
 
 func TestServices(t *testing.T) {
 	t.Parallel()
 	stopped, silent := evidence.Login{Reason: dial.NotRunning}, evidence.Login{Reason: dial.QueryTimeout}
-	sqlDown := func(w fixture, d time.Duration) {
-		w.answers("SQL01", func(a *incident.Answer) {
+	sqlDown := func(f fixture, d time.Duration) {
+		f.answers("SQL01", func(a *incident.Answer) {
 			a.Login, a.Up = loginAt(now, evidence.Login{Reason: dial.Refused}), now.Add(-d)
 		})
 	}
@@ -52,50 +52,50 @@ func TestServices(t *testing.T) {
 	}{
 		"all is well": {func(fixture) {}, "All 5 SQL Servers and both services are healthy", "healthy healthy healthy healthy", false},
 		"no recent answer": {
-			func(w fixture) { w.checked(web, 70*time.Second, evidence.Login{Up: true}) },
+			func(f fixture) { f.checked(web, 70*time.Second, evidence.Login{Up: true}) },
 			"Unknown whether W3SVC on SQL01 works", "unknown healthy healthy unknown", false,
 		},
 		"crashed a moment ago": {
-			func(w fixture) { w.checked(agent, 10*time.Second, stopped) }, "SQLSERVERAGENT on SQL01 is down", "down healthy down healthy", false,
+			func(f fixture) { f.checked(agent, 10*time.Second, stopped) }, "SQLSERVERAGENT on SQL01 is down", "down healthy down healthy", false,
 		},
 		"hangs, and no alert arrives": {
-			func(w fixture) { w.checked(web, 3*time.Minute, silent) }, "W3SVC on SQL01 is down", "down healthy healthy down", true,
+			func(f fixture) { f.checked(web, 3*time.Minute, silent) }, "W3SVC on SQL01 is down", "down healthy healthy down", true,
 		},
 		"a restart needs approval": {
-			func(w fixture) {
-				w.breaks("SQL01", web, evidence.WindowsServiceHang, incident.Proposed, offered(remedy.RestartService, ""))
+			func(f fixture) {
+				f.breaks("SQL01", web, evidence.WindowsServiceHang, incident.Proposed, offered(remedy.RestartService, ""))
 			},
 			"W3SVC on SQL01 needs your approval", "needs_approval healthy healthy needs_approval", true,
 		},
 		"a restart has failed": {
-			func(w fixture) { w.breaks("SQL01", web, evidence.WindowsService, incident.Healed, latched) },
+			func(f fixture) { f.breaks("SQL01", web, evidence.WindowsService, incident.Healed, latched) },
 			"Automatic recovery of W3SVC on SQL01 is off", "degraded healthy healthy healthy", true,
 		},
 		"that does not hide the recovery of SQL Server": {
-			func(w fixture) {
-				w.breaks("SQL01", web, evidence.WindowsService, incident.Healed, latched)
-				w.breaks("SQL01", "MSSQLSERVER", evidence.Service, incident.Acting, acting(remedy.RestartService))
+			func(f fixture) {
+				f.breaks("SQL01", web, evidence.WindowsService, incident.Healed, latched)
+				f.breaks("SQL01", "MSSQLSERVER", evidence.Service, incident.Acting, acting(remedy.RestartService))
 			},
 			"Hypervigil is recovering SQL01", "acting acting healthy healthy", false,
 		},
 		"nor does the recovery of a service hide SQL Server": {
-			func(w fixture) {
-				w.breaks("SQL01", web, evidence.WindowsService, incident.Acting, acting(remedy.RestartService))
-				sqlDown(w, 10*time.Second)
+			func(f fixture) {
+				f.breaks("SQL01", web, evidence.WindowsService, incident.Acting, acting(remedy.RestartService))
+				sqlDown(f, 10*time.Second)
 			},
 			"SQL Server on SQL01 is down", "down down healthy acting", false,
 		},
 		"one that works again does not hide another": {
-			func(w fixture) {
-				w.breaks("SQL01", web, evidence.WindowsService, incident.Verifying, func(i *incident.Incident) { i.HealthyAt, i.Healthy = now, 1 })
-				w.checked(agent, 10*time.Second, stopped)
+			func(f fixture) {
+				f.breaks("SQL01", web, evidence.WindowsService, incident.Verifying, func(i *incident.Incident) { i.HealthyAt, i.Healthy = now, 1 })
+				f.checked(agent, 10*time.Second, stopped)
 			},
 			"SQLSERVERAGENT on SQL01 is down", "down healthy down healthy", false,
 		},
 		"the Agent waits for its SQL Server": {
-			func(w fixture) {
-				w.breaks("SQL01", "MSSQLSERVER", evidence.Service, incident.Acting, acting(remedy.RestartService))
-				w.checked(agent, 3*time.Minute, stopped)
+			func(f fixture) {
+				f.breaks("SQL01", "MSSQLSERVER", evidence.Service, incident.Acting, acting(remedy.RestartService))
+				f.checked(agent, 3*time.Minute, stopped)
 			},
 			"Hypervigil is recovering SQL01", "acting acting acting healthy", false,
 		},

@@ -26,9 +26,9 @@ func TestWhatElseNeedsYou(t *testing.T) {
 		{name: "the alert about this fault", fires: pages("SQLServerUnreachable", "SQL01")},
 		{name: "an alert about another VM", fires: pages("SQLServerPagesDamaged", "SQL02")},
 		{name: "another alert about the VM", fires: pages("SQLServerPagesDamaged", "SQL01"), want: "You are needed: SQL01 has damaged pages."},
-		{name: "no alerts arrive", do: func(w fixture) { w.WatchdogMissing = true }, want: "You are needed: Hypervigil is not ready."},
-		{name: "a service of the VM", want: "You are needed: W3SVC on SQL01 is down.", do: func(w fixture) {
-			w.breaks("SQL01", "W3SVC", evidence.WindowsService, incident.Escalated)
+		{name: "no alerts arrive", do: func(f fixture) { f.WatchdogMissing = true }, want: "You are needed: Hypervigil is not ready."},
+		{name: "a service of the VM", want: "You are needed: W3SVC on SQL01 is down.", do: func(f fixture) {
+			f.breaks("SQL01", "W3SVC", evidence.WindowsService, incident.Escalated)
 		}},
 	} {
 		w := serving()

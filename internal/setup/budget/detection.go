@@ -37,19 +37,19 @@ type detection struct {
 	misses bool
 }
 
-func (s detection) total() Span {
-	return s.notice.plus(s.phase).plus(s.probe).plus(s.confirm).plus(s.other)
+func (d detection) total() Span {
+	return d.notice.plus(d.phase).plus(d.probe).plus(d.confirm).plus(d.other)
 }
 
-func (s detection) stages() []Stage {
+func (d detection) stages() []Stage {
 	stages := []Stage{
-		{Name: "notice", Span: s.notice, Why: s.noticed, FromParameter: s.fromParameter},
-		{Name: "scrape", Span: s.phase, Why: "job " + s.job + " every " + display.Duration(s.interval)},
-		{Name: "probe", Span: s.probe, Why: "until it has a result or times out"},
-		{Name: "recording", Span: s.other, Why: "recording rule of another group"},
+		{Name: "notice", Span: d.notice, Why: d.noticed, FromParameter: d.fromParameter},
+		{Name: "scrape", Span: d.phase, Why: "job " + d.job + " every " + display.Duration(d.interval)},
+		{Name: "probe", Span: d.probe, Why: "until it has a result or times out"},
+		{Name: "recording", Span: d.other, Why: "recording rule of another group"},
 	}
-	if s.window > 0 {
-		stages = append(stages, Stage{Name: "confirmation", Span: s.confirm, Why: "until the fault fills the window of " + display.Duration(s.window)})
+	if d.window > 0 {
+		stages = append(stages, Stage{Name: "confirmation", Span: d.confirm, Why: "until the fault fills the window of " + display.Duration(d.window)})
 	}
 	return stages
 }

@@ -42,7 +42,7 @@ func findings(c *config.Config, alerts []alert, owners map[string]string) []Find
 	}
 	explained := func(f found, at labelSet) bool {
 		return slices.ContainsFunc(all, func(by found) bool {
-			return by.name != f.name && slices.Contains(by.explains, f.name) && slices.ContainsFunc(by.locations, func(p labelSet) bool { return p.same(at) })
+			return by.name != f.name && slices.Contains(by.explains, f.name) && slices.ContainsFunc(by.locations, func(l labelSet) bool { return l.same(at) })
 		})
 	}
 	list := []Finding{}

@@ -22,11 +22,11 @@ type labelSet map[string]string
 const mebibytes = "mebibytes"
 
 // name is how an administrator calls it.
-func (p labelSet) name() string {
-	name := cmp.Or(server(p["vm"], p["sql_instance"]), p["replica"], p["node"], p["cluster"])
+func (l labelSet) name() string {
+	name := cmp.Or(server(l["vm"], l["sql_instance"]), l["replica"], l["node"], l["cluster"])
 	for _, label := range part {
-		if p[label] != "" {
-			name += ": " + p[label]
+		if l[label] != "" {
+			name += ": " + l[label]
 		}
 	}
 	return name
@@ -41,8 +41,8 @@ func server(vm, instance string) string {
 }
 
 // same reports whether two places do not contradict each other: a VM and a database in it are the same place, two databases are not.
-func (p labelSet) same(as labelSet) bool {
-	for label, value := range p {
+func (l labelSet) same(as labelSet) bool {
+	for label, value := range l {
 		if other := as[label]; slices.Contains(append([]string{"cluster", "vm", "node", "sql_instance"}, part...), label) &&
 			other != "" && other != value && other != "-" && value != "-" {
 			return false
@@ -52,26 +52,26 @@ func (p labelSet) same(as labelSet) bool {
 }
 
 // placeholders returns what replaces the names in a command, quoted for PowerShell or, for a part of SQL Server, for Transact-SQL.
-func (p labelSet) placeholders(c *config.Config) *strings.Replacer {
+func (l labelSet) placeholders(c *config.Config) *strings.Replacer {
 	pairs := []string{
-		"{cluster}", display.PowerShell(p["cluster"]), "{node}", display.PowerShell(p["node"]), "{server}", display.Line(server(p["vm"], p["sql_instance"])),
-		"{volume}", display.PowerShell(p["volume"]), "{replica}", display.Line(p["replica"]),
-		"{mebibytes}", p[mebibytes], "{ag}", display.PowerShell(p["ag"]), "{database}", "[" + strings.ReplaceAll(p["database"], "]", "]]") + "]",
+		"{cluster}", display.PowerShell(l["cluster"]), "{node}", display.PowerShell(l["node"]), "{server}", display.Line(server(l["vm"], l["sql_instance"])),
+		"{volume}", display.PowerShell(l["volume"]), "{replica}", display.Line(l["replica"]),
+		"{mebibytes}", l[mebibytes], "{ag}", display.PowerShell(l["ag"]), "{database}", "[" + strings.ReplaceAll(l["database"], "]", "]]") + "]",
 	}
 	for _, label := range part {
-		pairs = append(pairs, "{text:"+label+"}", "N'"+strings.ReplaceAll(p[label], "'", "''")+"'")
+		pairs = append(pairs, "{text:"+label+"}", "N'"+strings.ReplaceAll(l[label], "'", "''")+"'")
 	}
-	if cl := c.Cluster(p["cluster"]); cl != nil && cl.VirtualMachine(p["vm"]) != nil {
-		vm := cl.VirtualMachine(p["vm"])
+	if cl := c.Cluster(l["cluster"]); cl != nil && cl.VirtualMachine(l["vm"]) != nil {
+		vm := cl.VirtualMachine(l["vm"])
 		pairs = append(pairs, "{vm}", display.PowerShell(vm.HyperVName()), "{role}", display.PowerShell(vm.GroupName()), "{guest}", display.PowerShell(vm.Guest.Address))
-		if s := vm.SQLServer(p["sql_instance"]); s != nil {
+		if s := vm.SQLServer(l["sql_instance"]); s != nil {
 			_, port, _ := net.SplitHostPort(s.Address)
 			pairs = append(pairs, "{service}", display.PowerShell(s.ServiceName()), "{agent}", display.PowerShell(s.AgentServiceName()),
 				"{local}", display.PowerShell(server("localhost", s.Instance)), "{port}", cmp.Or(port, "1433"))
 		}
 	}
 	// For a VM that the configuration does not have. The first pair counts.
-	return strings.NewReplacer(append(pairs, "{vm}", display.PowerShell(p["vm"]), "{role}", display.PowerShell(cmp.Or(p["group"], p["vm"])))...)
+	return strings.NewReplacer(append(pairs, "{vm}", display.PowerShell(l["vm"]), "{role}", display.PowerShell(cmp.Or(l["group"], l["vm"])))...)
 }
 
 // maxCommands is how often a command is repeated for further locations.

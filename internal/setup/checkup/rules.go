@@ -107,9 +107,9 @@ func withoutName(l labels.Labels) map[string]string {
 	return all
 }
 
-func query(ctx context.Context, engine *promql.Engine, w constantStorage, expr string, now time.Time) (promql.Vector, error) {
+func query(ctx context.Context, engine *promql.Engine, c constantStorage, expr string, now time.Time) (promql.Vector, error) {
 	q, err := engine.NewInstantQuery(ctx, storage.QueryableFunc(func(int64, int64) (storage.Querier, error) {
-		return &storage.MockQuerier{SelectMockFunction: w.find}, nil
+		return &storage.MockQuerier{SelectMockFunction: c.find}, nil
 	}), nil, expr, now)
 	if err != nil {
 		return nil, err

@@ -19,52 +19,52 @@ type series struct {
 	value  float64
 }
 
-func (w constantStorage) add(name string, l map[string]string, v float64) {
+func (c constantStorage) add(name string, l map[string]string, v float64) {
 	b := labels.NewBuilder(labels.FromMap(l))
 	b.Set(model.MetricNameLabel, name)
-	w[name] = append(w[name], series{b.Labels(), v})
+	c[name] = append(c[name], series{b.Labels(), v})
 }
 
 // record replaces the series of a recording rule by its result, and reports whether that changes anything.
-func (w constantStorage) record(name string, result promql.Vector) bool {
-	before := w[name]
-	delete(w, name)
+func (c constantStorage) record(name string, result promql.Vector) bool {
+	before := c[name]
+	delete(c, name)
 	for _, s := range result {
-		w.add(name, withoutName(s.Metric), s.F)
+		c.add(name, withoutName(s.Metric), s.F)
 	}
-	return !slices.EqualFunc(before, w[name], func(a, b series) bool { return a.value == b.value && labels.Equal(a.labels, b.labels) })
+	return !slices.EqualFunc(before, c[name], func(a, b series) bool { return a.value == b.value && labels.Equal(a.labels, b.labels) })
 }
 
 // alerts is the metric in which Prometheus keeps the alerts that fire.
 const alerts = "ALERTS"
 
 // fire adds an alert, because other rules ask for it.
-func (w constantStorage) fire(r rule, l map[string]string) {
+func (c constantStorage) fire(r rule, l map[string]string) {
 	all := map[string]string{"alertname": r.Alert, "alertstate": "firing"}
 	for _, from := range []map[string]string{l, r.Labels} {
 		for name, value := range from {
 			all[name] = value
 		}
 	}
-	w.add(alerts, all, 1)
+	c.add(alerts, all, 1)
 }
 
 // end removes the alerts of a name.
-func (w constantStorage) end(name string) {
-	w[alerts] = slices.DeleteFunc(w[alerts], func(s series) bool { return s.labels.Get("alertname") == name })
+func (c constantStorage) end(name string) {
+	c[alerts] = slices.DeleteFunc(c[alerts], func(s series) bool { return s.labels.Get("alertname") == name })
 }
 
 // points is how many samples a range has. Some rules want four.
 const points = 6
 
 // find returns the series of one metric. Each of our rules names its metrics.
-func (w constantStorage) find(_ bool, h *storage.SelectHints, matchers ...*labels.Matcher) storage.SeriesSet {
+func (c constantStorage) find(_ bool, h *storage.SelectHints, matchers ...*labels.Matcher) storage.SeriesSet {
 	set := &seriesSet{}
 	n := slices.IndexFunc(matchers, func(m *labels.Matcher) bool { return m.Name == model.MetricNameLabel && m.Type == labels.MatchEqual })
 	if n < 0 {
 		return storage.EmptySeriesSet()
 	}
-	for _, s := range w[matchers[n].Value] {
+	for _, s := range c[matchers[n].Value] {
 		if slices.ContainsFunc(matchers, func(m *labels.Matcher) bool { return !m.Matches(s.labels.Get(m.Name)) }) {
 			continue
 		}

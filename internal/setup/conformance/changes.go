@@ -64,20 +64,20 @@ const (
 )
 
 // change checks an assertion, and then restores the VM, also if ctx has ended.
-func (s *Clusters) change(ctx context.Context, a Assertion) Finding {
-	limited, cancel := context.WithTimeout(ctx, s.timeout)
+func (c *Clusters) change(ctx context.Context, a Assertion) Finding {
+	limited, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	v, err := s.ready(limited)
+	v, err := c.ready(limited)
 	if err != nil {
 		return Finding{Result: Unseen, Says: "not started, because the VM is not ready", Evidence: explain(err), Err: err}
 	}
-	f := a.Change(limited, s, v)
+	f := a.Change(limited, c, v)
 	if ctx.Err() != nil {
 		f.Result, f.Says, f.Err = Unseen, "interrupted; the VM was restored", nil
 	}
-	restoring, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.timeout)
+	restoring, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.timeout)
 	defer cancel()
-	if err := s.restore(restoring, v); err != nil {
+	if err := c.restore(restoring, v); err != nil {
 		f.Result, f.Says = Fails, "the VM is not as it was before"
 		f.Err = fmt.Errorf("%s is not online on %s as before; check it in Failover Cluster Manager: %w", v.guest.name, v.owner.node, err)
 	}
@@ -85,8 +85,8 @@ func (s *Clusters) change(ctx context.Context, a Assertion) Finding {
 }
 
 // ready reads the VM, and refuses one that is not online and at rest.
-func (s *Clusters) ready(ctx context.Context) (*subject, error) {
-	at, err := s.locate(ctx, s.victim)
+func (c *Clusters) ready(ctx context.Context) (*subject, error) {
+	at, err := c.locate(ctx, c.victim)
 	if err != nil {
 		return nil, err
 	}
@@ -94,10 +94,10 @@ func (s *Clusters) ready(ctx context.Context) (*subject, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case !strings.EqualFold(vm.Name, s.victim.vm.HyperVName()):
+	case !strings.EqualFold(vm.Name, c.victim.vm.HyperVName()):
 		return nil, fmt.Errorf("role %s has the VM %s, not %s; correct group or vm_name in hypervigil.yml", at.group.Name, vm.Name,
-			s.victim.vm.HyperVName())
-	case s.config.NeverTouch(s.victim.cluster, s.victim.vm, vm.ID, vm.BIOSGUID):
+			c.victim.vm.HyperVName())
+	case c.config.NeverTouch(c.victim.cluster, c.victim.vm, vm.ID, vm.BIOSGUID):
 		return nil, errors.New("the VM is listed in receiver.never_touch")
 	case at.group.State != wmi.GroupOnline || !at.group.PersistentState:
 		return nil, fmt.Errorf("its role is %s, not online", at.group.State)
@@ -106,17 +106,17 @@ func (s *Clusters) ready(ctx context.Context) (*subject, error) {
 	case vm.State != wmi.VMRunning:
 		return nil, fmt.Errorf("it is %s, not running", vm.State)
 	}
-	return &subject{at, s.victim, vm}, nil
+	return &subject{at, c.victim, vm}, nil
 }
 
 // restore waits until the VM runs again on the node where it was, with the same heartbeat, and sends what is needed for that.
-func (s *Clusters) restore(ctx context.Context, v *subject) error {
+func (c *Clusters) restore(ctx context.Context, v *subject) error {
 	const timeout = 15 * time.Second // until a command is sent again
 	var next time.Time
 	var last error
 	before := wmi.GroupPending
 	for n := 0; ; {
-		g, err := s.role(ctx, v)
+		g, err := c.role(ctx, v)
 		// A role is offline for a moment of each move, so that only two looks show that it is at rest.
 		atRest := err == nil && g.State == before && g.State != wmi.GroupPending && g.Status&wmi.GroupWaitingInQueueForMove == 0
 		before = g.State
@@ -149,8 +149,8 @@ func (s *Clusters) restore(ctx context.Context, v *subject) error {
 }
 
 // role reads the role of the VM from the first node that responds.
-func (s *Clusters) role(ctx context.Context, v *subject) (g wmi.Group, err error) {
-	for _, n := range s.nodes {
+func (c *Clusters) role(ctx context.Context, v *subject) (g wmi.Group, err error) {
+	for _, n := range c.nodes {
 		if n.cluster != v.guest.cluster {
 			continue
 		}
@@ -214,7 +214,7 @@ type journey struct {
 }
 
 // move moves the VM and waits until its role is online on the other node.
-func (s *Clusters) move(ctx context.Context, v *subject, from, to *node, how wmi.VMContext) (j journey, err error) {
+func (c *Clusters) move(ctx context.Context, v *subject, from, to *node, how wmi.VMContext) (j journey, err error) {
 	move := func(command known) (wmi.Outcome, error) {
 		o, err := v.owner.operator.MoveGroup(ctx, v.group.Name, to.node, how, time.Now().Add(fresh))
 		j.evidence = append(j.evidence, answer(command, o, err))
@@ -243,7 +243,7 @@ func (s *Clusters) move(ctx context.Context, v *subject, from, to *node, how wmi
 	}
 	last := ""
 	for {
-		if g, err := s.role(ctx, v); err == nil {
+		if g, err := c.role(ctx, v); err == nil {
 			arrived, migrated := strings.EqualFold(g.Owner, to.node), migrating // before this look at the role
 			line := publish("role state=%d status=0x%X arrived=%t", int32(g.State), uint64(g.Status), arrived) +
 				"; VM state on the source=" + state(from) + ", on the destination=" + state(to)
@@ -268,13 +268,13 @@ func (s *Clusters) move(ctx context.Context, v *subject, from, to *node, how wmi
 }
 
 // other returns another node of the cluster that is up, or nil.
-func (s *Clusters) other(ctx context.Context, v *subject) *node {
+func (c *Clusters) other(ctx context.Context, v *subject) *node {
 	view, err := v.owner.host.Members(ctx)
 	if err != nil {
 		return nil
 	}
 	for _, n := range view.Nodes {
-		if to := s.node(v.guest.cluster, n.Name); to != nil && to != v.owner && n.State == wmi.NodeUp && n.Status == 0 {
+		if to := c.node(v.guest.cluster, n.Name); to != nil && to != v.owner && n.State == wmi.NodeUp && n.Status == 0 {
 			return to
 		}
 	}
@@ -282,8 +282,8 @@ func (s *Clusters) other(ctx context.Context, v *subject) *node {
 }
 
 // instanceOf returns a SQL Server in the VM, or nil.
-func (s *Clusters) instanceOf(v *subject) *instance {
-	for _, i := range s.instances {
+func (c *Clusters) instanceOf(v *subject) *instance {
+	for _, i := range c.instances {
 		if i.guest == v.guest {
 			return i
 		}
@@ -293,12 +293,12 @@ func (s *Clusters) instanceOf(v *subject) *instance {
 
 var noOther = Finding{Result: Unseen, Says: "there is no other node that is up"}
 
-func liveMigration(ctx context.Context, s *Clusters, v *subject) Finding {
-	to := s.other(ctx, v)
+func liveMigration(ctx context.Context, c *Clusters, v *subject) Finding {
+	to := c.other(ctx, v)
 	if to == nil {
 		return noOther
 	}
-	j, err := s.move(ctx, v, v.owner, to, wmi.VMLiveMigration)
+	j, err := c.move(ctx, v, v.owner, to, wmi.VMLiveMigration)
 	switch {
 	case j.stuck && errors.Is(err, context.DeadlineExceeded):
 		cancelling, cancel := context.WithTimeout(context.WithoutCancel(ctx), fresh)
@@ -318,7 +318,7 @@ func liveMigration(ctx context.Context, s *Clusters, v *subject) Finding {
 }
 
 // resetStaysOnline resets the VM and waits until its guest has restarted.
-func resetStaysOnline(ctx context.Context, s *Clusters, v *subject) Finding {
+func resetStaysOnline(ctx context.Context, c *Clusters, v *subject) Finding {
 	var evidence []string
 	if m, err := v.owner.host.HeartbeatMonitoring(ctx, v.group.Name, v.resource.Name); err == nil {
 		evidence = append(evidence, publish("heartbeat monitoring by the cluster=%t", m.On))
@@ -332,7 +332,7 @@ func resetStaysOnline(ctx context.Context, s *Clusters, v *subject) Finding {
 		return fails(evidence, "the host refuses it")
 	}
 	for restarted := false; ; {
-		if g, err := s.role(ctx, v); err == nil && (g.State != wmi.GroupOnline || !strings.EqualFold(g.Owner, v.owner.node)) {
+		if g, err := c.role(ctx, v); err == nil && (g.State != wmi.GroupOnline || !strings.EqualFold(g.Owner, v.owner.node)) {
 			evidence = append(evidence, publish("role state=%d status=0x%X", int32(g.State), uint64(g.Status)))
 			return fails(evidence, "the role did not stay online on its node")
 		}
@@ -349,8 +349,8 @@ func resetStaysOnline(ctx context.Context, s *Clusters, v *subject) Finding {
 }
 
 // startTimeAfterSaving moves the VM in saved state.
-func startTimeAfterSaving(ctx context.Context, s *Clusters, v *subject) Finding {
-	sql, to := s.instanceOf(v), s.other(ctx, v)
+func startTimeAfterSaving(ctx context.Context, c *Clusters, v *subject) Finding {
+	sql, to := c.instanceOf(v), c.other(ctx, v)
 	switch {
 	case sql == nil:
 		return unseen(nil, "the VM has no SQL Server")
@@ -364,7 +364,7 @@ func startTimeAfterSaving(ctx context.Context, s *Clusters, v *subject) Finding 
 		return Finding{Result: Unseen, Says: "the start time cannot be read", Evidence: explain(err), Err: err}
 	}
 	began := time.Now()
-	j, err := s.move(ctx, v, v.owner, to, wmi.VMSave)
+	j, err := c.move(ctx, v, v.owner, to, wmi.VMSave)
 	if err != nil {
 		return Finding{Result: Fails, Says: "the VM did not arrive", Evidence: j.evidence, Err: err}
 	}
@@ -392,7 +392,7 @@ const (
 
 // movesAndThreshold moves the VM as often as the cluster would fail it over, and then makes its resource fail until the cluster fails it
 // over, or stops trying because the moves counted.
-func movesAndThreshold(ctx context.Context, s *Clusters, v *subject) Finding {
+func movesAndThreshold(ctx context.Context, c *Clusters, v *subject) Finding {
 	view, err := v.owner.host.Members(ctx)
 	if err != nil {
 		return cannot(err)
@@ -416,7 +416,7 @@ func movesAndThreshold(ctx context.Context, s *Clusters, v *subject) Finding {
 	}
 	evidence = append(evidence, publish("FailoverThreshold=%d means %d, FailoverPeriod=%s", v.group.FailoverThreshold, threshold,
 		v.group.FailoverPeriod))
-	other := s.other(ctx, v)
+	other := c.other(ctx, v)
 	switch {
 	case other == nil:
 		return noOther
@@ -426,13 +426,13 @@ func movesAndThreshold(ctx context.Context, s *Clusters, v *subject) Finding {
 	}
 	from, to := v.owner, other
 	for range threshold {
-		if _, err := s.move(ctx, v, from, to, wmi.VMLiveMigration); err != nil {
+		if _, err := c.move(ctx, v, from, to, wmi.VMLiveMigration); err != nil {
 			return Finding{Result: Fails, Says: "a move failed", Evidence: evidence, Err: err}
 		}
 		from, to = to, from
 	}
 	for n := range restarts + 1 {
-		after, err := s.failResource(ctx, v)
+		after, err := c.failResource(ctx, v)
 		if err != nil {
 			return Finding{Result: Fails, Says: "the resource could not be made to fail", Evidence: evidence, Err: err}
 		}
@@ -449,7 +449,7 @@ func movesAndThreshold(ctx context.Context, s *Clusters, v *subject) Finding {
 }
 
 // failResource makes the resource of the VM fail once, and waits until its role is online or failed.
-func (s *Clusters) failResource(ctx context.Context, v *subject) (wmi.Group, error) {
+func (c *Clusters) failResource(ctx context.Context, v *subject) (wmi.Group, error) {
 	if _, err := v.owner.operator.Raw().Invoke(ctx, wsman.Call{
 		Namespace: wmi.NamespaceCluster, Class: "MSCluster_Resource", Keys: []wsman.Selector{{Name: "Name", Value: v.resource.Name}},
 		Method:   "FailResource",
@@ -458,7 +458,7 @@ func (s *Clusters) failResource(ctx context.Context, v *subject) (wmi.Group, err
 		return wmi.Group{}, err
 	}
 	for n := 0; ; {
-		g, err := s.role(ctx, v)
+		g, err := c.role(ctx, v)
 		if n++; err != nil || g.State != wmi.GroupFailed && g.State != wmi.GroupOnline {
 			n = 0
 		}

@@ -90,7 +90,7 @@ func Open(c *config.Config, o Options) (*Clusters, error) {
 }
 
 // victimOf returns the name of the VM if it belongs to the cluster and may be changed.
-func (s *Clusters) victimOf(cl *config.Cluster, changed string) (string, error) {
+func (c *Clusters) victimOf(cl *config.Cluster, changed string) (string, error) {
 	name, ok := strings.CutPrefix(changed, cl.Name+"/")
 	vm := cl.VirtualMachine(name)
 	switch {
@@ -98,65 +98,65 @@ func (s *Clusters) victimOf(cl *config.Cluster, changed string) (string, error) 
 		return "", nil
 	case cl.Operator == "":
 		return "", fmt.Errorf("VM %s cannot be changed: the cluster has no operator in hypervigil.yml", name)
-	case s.config.NeverTouch(cl.Name, vm):
+	case c.config.NeverTouch(cl.Name, vm):
 		return "", fmt.Errorf("VM %s must not be changed: it is listed in receiver.never_touch", name)
 	}
 	return vm.Name, nil
 }
 
 // add creates the clients of a cluster.
-func (s *Clusters) add(t *clients.Set, cl *config.Cluster, changed string) error {
-	victim, err := s.victimOf(cl, changed)
+func (c *Clusters) add(t *clients.Set, cl *config.Cluster, changed string) error {
+	victim, err := c.victimOf(cl, changed)
 	if err != nil {
 		return err
 	}
 	for n, config := range cl.Nodes {
 		entry := &node{cluster: cl.Name, node: config.Name, machine: machine{
-			name: cl.Name + "/" + config.Name, label: fmt.Sprintf("node-%d", len(s.nodes)+1), spare: n >= maxChecked,
+			name: cl.Name + "/" + config.Name, label: fmt.Sprintf("node-%d", len(c.nodes)+1), spare: n >= maxChecked,
 		}}
-		s.nodes = append(s.nodes, entry)
+		c.nodes = append(c.nodes, entry)
 		if entry.host, err = t.Host(cl, cl.Reader, clients.HostOf(config)); err != nil {
 			return err
 		}
-		s.closers = append(s.closers, entry.host.Close)
+		c.closers = append(c.closers, entry.host.Close)
 		if victim == "" {
 			continue
 		}
 		if entry.operator, err = t.Host(cl, cl.Operator, clients.HostOf(config)); err != nil {
 			return err
 		}
-		s.closers = append(s.closers, entry.operator.Close)
+		c.closers = append(c.closers, entry.operator.Close)
 	}
 	guests, instances := 0, 0
 	for _, vm := range cl.VirtualMachines {
 		g := &guest{cluster: cl.Name, vm: vm, machine: machine{
-			name: cl.Name + "/" + vm.Name, label: fmt.Sprintf("vm-%d", len(s.guests)+1), spare: guests >= maxChecked,
+			name: cl.Name + "/" + vm.Name, label: fmt.Sprintf("vm-%d", len(c.guests)+1), spare: guests >= maxChecked,
 		}}
 		if vm.Guest.Address != "" {
 			if g.guest, err = t.Guest(cl, cl.Reader, clients.GuestOf(vm)); err != nil {
 				return err
 			}
-			s.closers = append(s.closers, g.guest.Close)
+			c.closers = append(c.closers, g.guest.Close)
 			if vm.Name == victim && cl.GuestOperator != "" {
 				if g.operator, err = t.Guest(cl, cl.GuestOperator, clients.GuestOf(vm)); err != nil {
 					return err
 				}
-				s.closers = append(s.closers, g.operator.Close)
+				c.closers = append(c.closers, g.operator.Close)
 			}
-			s.guests = append(s.guests, g)
+			c.guests = append(c.guests, g)
 			guests++
 		}
 		if vm.Name == victim {
-			s.victim = g
+			c.victim = g
 		}
 		for _, i := range vm.SQLServers {
 			p, err := t.SQL(cl, i)
 			if err != nil {
 				return err
 			}
-			s.closers = append(s.closers, p.Close)
-			s.instances = append(s.instances, &instance{prober: p, service: i.ServiceName(), guest: g, machine: machine{
-				name: g.name + "/" + i.Instance, label: fmt.Sprintf("instance-%d", len(s.instances)+1), spare: instances >= maxChecked,
+			c.closers = append(c.closers, p.Close)
+			c.instances = append(c.instances, &instance{prober: p, service: i.ServiceName(), guest: g, machine: machine{
+				name: g.name + "/" + i.Instance, label: fmt.Sprintf("instance-%d", len(c.instances)+1), spare: instances >= maxChecked,
 			}})
 			instances++
 		}
@@ -165,17 +165,17 @@ func (s *Clusters) add(t *clients.Set, cl *config.Cluster, changed string) error
 }
 
 // Close closes the clients.
-func (s *Clusters) Close() error {
+func (c *Clusters) Close() error {
 	var errs []error
-	for _, c := range s.closers {
-		errs = append(errs, c())
+	for _, closer := range c.closers {
+		errs = append(errs, closer())
 	}
-	s.closers = nil
+	c.closers = nil
 	return errors.Join(errs...)
 }
 
 // Explain adds to an error what to do about rejected passwords.
-func (s *Clusters) Explain(err error) error { return s.clients.Explain(err) }
+func (c *Clusters) Explain(err error) error { return c.clients.Explain(err) }
 
 // location is where a VM is now.
 type location struct {
@@ -185,9 +185,9 @@ type location struct {
 }
 
 // locate finds a VM in its cluster, as reported by the first node that responds.
-func (s *Clusters) locate(ctx context.Context, g *guest) (location, error) {
+func (c *Clusters) locate(ctx context.Context, g *guest) (location, error) {
 	err := errors.New("hypervigil.yml has no nodes")
-	for _, n := range s.nodes {
+	for _, n := range c.nodes {
 		if n.cluster != g.cluster || n.silent {
 			continue
 		}
@@ -203,7 +203,7 @@ func (s *Clusters) locate(ctx context.Context, g *guest) (location, error) {
 		if err != nil {
 			return location{}, err
 		}
-		owner := s.node(g.cluster, group.Owner)
+		owner := c.node(g.cluster, group.Owner)
 		if owner == nil {
 			return location{}, fmt.Errorf("hypervigil.yml has no node %s", group.Owner)
 		}
@@ -213,8 +213,8 @@ func (s *Clusters) locate(ctx context.Context, g *guest) (location, error) {
 }
 
 // node finds a node by its name in the cluster.
-func (s *Clusters) node(cluster, name string) *node {
-	for _, n := range s.nodes {
+func (c *Clusters) node(cluster, name string) *node {
+	for _, n := range c.nodes {
 		if n.cluster == cluster && strings.EqualFold(n.node, name) {
 			return n
 		}

@@ -117,10 +117,10 @@ const (
 
 // Run checks all assertions one after the other, so that it puts no load on the cluster, and calls done after each. When ctx ends, it
 // undoes a change that it has begun, and returns the report of what was checked.
-func (s *Clusters) Run(ctx context.Context, done func(Assertion, []Outcome)) Report {
+func (c *Clusters) Run(ctx context.Context, done func(Assertion, []Outcome)) Report {
 	r := newReport()
 	for _, a := range Assertions() {
-		results := s.check(ctx, a)
+		results := c.check(ctx, a)
 		if results == nil {
 			break // ctx has ended
 		}
@@ -138,7 +138,7 @@ type task struct {
 }
 
 // tasks returns the machines on which to check an assertion.
-func (s *Clusters) tasks(a Assertion) (list []task) {
+func (c *Clusters) tasks(a Assertion) (list []task) {
 	add := func(m *machine, do func(context.Context) Finding) {
 		if !m.spare && !m.silent {
 			list = append(list, task{m, do})
@@ -149,23 +149,23 @@ func (s *Clusters) tasks(a Assertion) (list []task) {
 	}
 	switch {
 	case a.Node != nil:
-		for _, n := range s.nodes {
+		for _, n := range c.nodes {
 			add(&n.machine, func(ctx context.Context) Finding { return a.Node(ctx, n) })
 		}
 	case a.Guest != nil:
-		for _, g := range s.guests {
-			add(&g.machine, func(ctx context.Context) Finding { return a.Guest(ctx, s, g) })
+		for _, g := range c.guests {
+			add(&g.machine, func(ctx context.Context) Finding { return a.Guest(ctx, c, g) })
 		}
 	case a.Instance != nil:
-		for _, i := range s.instances {
+		for _, i := range c.instances {
 			add(&i.machine, func(ctx context.Context) Finding { return a.Instance(ctx, i) })
 		}
 	case a.Drill != "":
 		return nothing("only a fault shows this: %s drill --fault %s", known(display.Program), known(a.Drill))
-	case s.victim == nil:
+	case c.victim == nil:
 		return nothing("it needs a VM that may be changed (--change-vm)")
 	default:
-		return []task{{&s.victim.machine, func(ctx context.Context) Finding { return s.change(ctx, a) }}}
+		return []task{{&c.victim.machine, func(ctx context.Context) Finding { return c.change(ctx, a) }}}
 	}
 	if list == nil {
 		return nothing("no machine for this responds, or has an address in hypervigil.yml")
@@ -174,8 +174,8 @@ func (s *Clusters) tasks(a Assertion) (list []task) {
 }
 
 // check checks an assertion on each machine until ctx ends.
-func (s *Clusters) check(ctx context.Context, a Assertion) (results []Outcome) {
-	for _, t := range s.tasks(a) {
+func (c *Clusters) check(ctx context.Context, a Assertion) (results []Outcome) {
+	for _, t := range c.tasks(a) {
 		if ctx.Err() != nil {
 			break
 		}

@@ -15,9 +15,9 @@ import (
 )
 
 // readsBeforeCommand asks Windows as the final check (G9) does before a start, a reset and a move, and judges the answers by its rule.
-func readsBeforeCommand(ctx context.Context, s *Clusters, g *guest) Finding {
+func readsBeforeCommand(ctx context.Context, c *Clusters, g *guest) Finding {
 	const rounds = 3
-	at, err := s.locate(ctx, g)
+	at, err := c.locate(ctx, g)
 	if err != nil {
 		return notLocated(err)
 	}

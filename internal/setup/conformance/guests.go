@@ -103,8 +103,8 @@ func guestAssertions() []Assertion {
 }
 
 // uuidOrder compares the identifiers of a VM and its guest.
-func uuidOrder(ctx context.Context, s *Clusters, g *guest) Finding {
-	at, err := s.locate(ctx, g)
+func uuidOrder(ctx context.Context, c *Clusters, g *guest) Finding {
+	at, err := c.locate(ctx, g)
 	if err != nil {
 		return notLocated(err)
 	}

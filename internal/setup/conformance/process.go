@@ -15,8 +15,8 @@ import (
 const closing = 5 * time.Second
 
 // endProcess ends the process of SQL Server, as a crash does, while a connection is open, and starts the service again.
-func endProcess(ctx context.Context, s *Clusters, v *subject) Finding {
-	sql, guest := s.instanceOf(v), v.guest.operator
+func endProcess(ctx context.Context, c *Clusters, v *subject) Finding {
+	sql, guest := c.instanceOf(v), v.guest.operator
 	switch {
 	case sql == nil:
 		return unseen(nil, "the VM has no SQL Server")
@@ -64,15 +64,15 @@ func endProcess(ctx context.Context, s *Clusters, v *subject) Finding {
 	case <-time.After(closing):
 		f = fails(f.Evidence, "the connection stayed open for %s", closing)
 	}
-	if err := s.start(context.WithoutCancel(ctx), guest, sql); err != nil {
+	if err := c.start(context.WithoutCancel(ctx), guest, sql); err != nil {
 		f.Result, f.Says, f.Err = Fails, "SQL Server does not run again", err
 	}
 	return f
 }
 
 // start starts SQL Server, unless Windows has done so, and waits until it accepts a login.
-func (s *Clusters) start(ctx context.Context, guest *wmi.Guest, sql *instance) error {
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+func (c *Clusters) start(ctx context.Context, guest *wmi.Guest, sql *instance) error {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	for {
 		now, err := guest.Service(ctx, sql.service)

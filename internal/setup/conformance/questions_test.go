@@ -41,10 +41,10 @@ func TestAnswers(t *testing.T) {
 }
 
 // answerOf checks one assertion, and returns what the report says about its question.
-func answerOf(t *testing.T, s *Clusters, name string) string {
+func answerOf(t *testing.T, c *Clusters, name string) string {
 	t.Helper()
 	all := Assertions()
-	list := answers(s.check(t.Context(), all[slices.IndexFunc(all, func(a Assertion) bool { return a.Name == name })]))
+	list := answers(c.check(t.Context(), all[slices.IndexFunc(all, func(a Assertion) bool { return a.Name == name })]))
 	return list[slices.IndexFunc(list, func(a Answer) bool { return a.Name == name })].Text()
 }
 

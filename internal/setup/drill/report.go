@@ -27,9 +27,9 @@ type Parameter struct {
 }
 
 // about reports whether the parameter plays a part in a trial's world.
-func (g Parameter) about(k Key) bool {
+func (p Parameter) about(k Key) bool {
 	is := func(own, of string) bool { return own == "" || own == of }
-	return is(g.Profile, k.Profile) && is(g.Era, k.Era) && is(g.Clock, k.Clock) && is(g.Ladder, k.Ladder)
+	return is(p.Profile, k.Profile) && is(p.Era, k.Era) && is(p.Clock, k.Clock) && is(p.Ladder, k.Ladder)
 }
 
 // The clocks of a trial.

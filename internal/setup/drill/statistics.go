@@ -134,8 +134,8 @@ func (t Trial) stage(name string) *float64 {
 
 // ParametersOf returns the parameters that set a part of one of the figures in a world.
 func (r Report) ParametersOf(in Key, figures ...string) []Parameter {
-	return slices.DeleteFunc(slices.Clone(r.Parameters), func(g Parameter) bool {
-		return !g.about(in) || !slices.ContainsFunc(g.Sets, func(s string) bool { return slices.Contains(figures, s) })
+	return slices.DeleteFunc(slices.Clone(r.Parameters), func(p Parameter) bool {
+		return !p.about(in) || !slices.ContainsFunc(p.Sets, func(s string) bool { return slices.Contains(figures, s) })
 	})
 }
 

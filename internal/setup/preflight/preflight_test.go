@@ -98,13 +98,13 @@ func startAs(t *testing.T, o lab.Options) fixture {
 }
 
 // run checks the lab with a changed configuration.
-func (s fixture) run(t *testing.T, change func(*config.Config)) preflight.Report {
+func (f fixture) run(t *testing.T, change func(*config.Config)) preflight.Report {
 	t.Helper()
-	cfg, err := config.Load(s.path)
+	cfg, err := config.Load(f.path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg.Receiver.Prometheus = &config.Alertmanager{URL: s.prometheus.url}
+	cfg.Receiver.Prometheus = &config.Alertmanager{URL: f.prometheus.url}
 	if change != nil {
 		change(cfg)
 	}
@@ -449,11 +449,11 @@ func (m misconfiguration) check(t *testing.T, s fixture) {
 }
 
 // awaitDrain waits until all VMs have left a node.
-func (s fixture) awaitDrain(t *testing.T, node string) {
+func (f fixture) awaitDrain(t *testing.T, node string) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		var stays bool
-		s.With(func(m *model.Model) {
+		f.With(func(m *model.Model) {
 			stays = slices.ContainsFunc(m.VMs, func(v *model.VM) bool { return v.Owner == node || v.GroupState != wmi.GroupOnline })
 		})
 		if !stays {

@@ -125,9 +125,9 @@ func twoNodes() model.Spec {
 }
 
 // recoveries runs the readiness check with a changed configuration.
-func (s fixture) recoveries(t *testing.T, change func(*config.Config)) (*config.Config, []preflight.Recovery) {
+func (f fixture) recoveries(t *testing.T, change func(*config.Config)) (*config.Config, []preflight.Recovery) {
 	t.Helper()
-	cfg, err := config.Load(s.path)
+	cfg, err := config.Load(f.path)
 	if err != nil {
 		t.Fatal(err)
 	}

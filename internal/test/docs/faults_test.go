@@ -97,16 +97,16 @@ func TestThePageOfFaultsIsWhatIsPlayed(t *testing.T) {
 	}
 }
 
-func (e seen) name() string { return e.Fault + e.variant() }
+func (s seen) name() string { return s.Fault + s.variant() }
 
 // variant distinguishes an entry from others of its fault.
-func (e seen) variant() string {
+func (s seen) variant() string {
 	var parts []string
-	if e.Component != "" {
-		parts = append(parts, e.Component)
+	if s.Component != "" {
+		parts = append(parts, s.Component)
 	}
-	if e.Era != "" {
-		parts = append(parts, "era "+e.Era)
+	if s.Era != "" {
+		parts = append(parts, "era "+s.Era)
 	}
 	if len(parts) == 0 {
 		return ""
@@ -118,9 +118,9 @@ func (e seen) variant() string {
 var failing = strings.NewReplacer("sees nothing: ", "fails: ", "see nothing: ", "fail: ")
 
 // changes is the cell with the series.
-func (e seen) changes() string {
-	if e.Like != "" {
-		return "like `" + e.Like + "`"
+func (s seen) changes() string {
+	if s.Like != "" {
+		return "like `" + s.Like + "`"
 	}
 	var lines []string
 	add := func(of map[string][]string, where string) {
@@ -138,9 +138,9 @@ func (e seen) changes() string {
 			lines = append(lines, m+where+": "+strings.Join(texts, ", "))
 		}
 	}
-	add(e.Changes, "")
-	if of := e.Changes["mssql_availability"]; !slices.Equal(of, e.Bystander["mssql_availability"]) || of == nil {
-		add(e.Bystander, " of HV1")
+	add(s.Changes, "")
+	if of := s.Changes["mssql_availability"]; !slices.Equal(of, s.Bystander["mssql_availability"]) || of == nil {
+		add(s.Bystander, " of HV1")
 	} else {
 		lines = append(lines, "the same for all other VMs")
 	}

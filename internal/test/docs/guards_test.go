@@ -116,9 +116,9 @@ func TestTheGuardsNumbersAreThoseOfTheCode(t *testing.T) {
 	for _, h := range guardHeading.FindAllStringSubmatch(page, -1) {
 		sections[h[1]] = words(section(t, page, h[0]))
 	}
-	says := func(id, what string, v number) {
-		if !v.in(sections[id]) {
-			t.Errorf("reference/safety-checks.md does not say under %q that %s is %s", id, what, v.forms()[0])
+	says := func(id, what string, n number) {
+		if !n.in(sections[id]) {
+			t.Errorf("reference/safety-checks.md does not say under %q that %s is %s", id, what, n.forms()[0])
 		}
 	}
 	code := parseGuards(t)
@@ -171,11 +171,11 @@ type number struct {
 }
 
 // forms are the ways in which a page may write it.
-func (v number) forms() []string {
-	if v.d == 0 {
-		forms := []string{strconv.FormatInt(v.n, 10)}
-		if v.n > 0 && v.n%(1<<20) == 0 {
-			forms = append(forms, fmt.Sprintf("%d MiB", v.n>>20))
+func (n number) forms() []string {
+	if n.d == 0 {
+		forms := []string{strconv.FormatInt(n.n, 10)}
+		if n.n > 0 && n.n%(1<<20) == 0 {
+			forms = append(forms, fmt.Sprintf("%d MiB", n.n>>20))
 		}
 		return forms
 	}
@@ -184,15 +184,15 @@ func (v number) forms() []string {
 		size time.Duration
 		name string
 	}{{time.Second, "s"}, {time.Minute, "min"}, {time.Hour, "h"}, {time.Millisecond, "ms"}} {
-		if v.d%u.size == 0 {
-			forms = append(forms, fmt.Sprintf("%d %s", v.d/u.size, u.name))
+		if n.d%u.size == 0 {
+			forms = append(forms, fmt.Sprintf("%d %s", n.d/u.size, u.name))
 		}
 	}
 	return forms
 }
 
-func (v number) in(text string) bool {
-	return slices.ContainsFunc(v.forms(), func(form string) bool {
+func (n number) in(text string) bool {
+	return slices.ContainsFunc(n.forms(), func(form string) bool {
 		return regexp.MustCompile(`(^|[^0-9.,])` + regexp.QuoteMeta(form) + `($|[^0-9a-z])`).MatchString(text)
 	})
 }

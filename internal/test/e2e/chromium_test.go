@@ -66,20 +66,20 @@ func newTab(t *testing.T) *tab {
 }
 
 // call sends a command and reads its result. Events are ignored.
-func (b *tab) call(method string, params, result any) {
-	b.t.Helper()
-	b.id++
-	command := map[string]any{"id": b.id, "method": method, "params": params}
-	if b.session != "" {
-		command["sessionId"] = b.session
+func (t *tab) call(method string, params, result any) {
+	t.t.Helper()
+	t.id++
+	command := map[string]any{"id": t.id, "method": method, "params": params}
+	if t.session != "" {
+		command["sessionId"] = t.session
 	}
 	text, err := json.Marshal(command)
 	if err == nil {
-		_, err = b.in.Write(append(text, 0))
+		_, err = t.in.Write(append(text, 0))
 	}
 	for err == nil {
 		var line []byte
-		if line, err = b.out.ReadBytes(0); err != nil {
+		if line, err = t.out.ReadBytes(0); err != nil {
 			break
 		}
 		var answer struct {
@@ -87,11 +87,11 @@ func (b *tab) call(method string, params, result any) {
 			Result json.RawMessage
 			Error  *struct{ Message string }
 		}
-		if err = json.Unmarshal(line[:len(line)-1], &answer); err != nil || answer.ID != b.id {
+		if err = json.Unmarshal(line[:len(line)-1], &answer); err != nil || answer.ID != t.id {
 			continue
 		}
 		if answer.Error != nil {
-			b.t.Fatalf("%s: %s", method, answer.Error.Message)
+			t.t.Fatalf("%s: %s", method, answer.Error.Message)
 		}
 		if result != nil {
 			err = json.Unmarshal(answer.Result, result)
@@ -100,105 +100,105 @@ func (b *tab) call(method string, params, result any) {
 			return
 		}
 	}
-	b.t.Fatalf("%s: %v", method, err)
+	t.t.Fatalf("%s: %v", method, err)
 }
 
 // eval runs an expression in the page. Its result is empty while a page loads.
-func (b *tab) eval(code string) string {
-	b.t.Helper()
+func (t *tab) eval(code string) string {
+	t.t.Helper()
 	var answer struct{ Result struct{ Value any } }
-	b.call("Runtime.evaluate", map[string]any{"expression": code, "returnByValue": true}, &answer)
+	t.call("Runtime.evaluate", map[string]any{"expression": code, "returnByValue": true}, &answer)
 	if answer.Result.Value == nil {
 		return ""
 	}
 	return fmt.Sprint(answer.Result.Value)
 }
 
-func (b *tab) open(url string) {
-	b.t.Helper()
-	b.call("Page.navigate", map[string]any{"url": url}, nil)
+func (t *tab) open(url string) {
+	t.t.Helper()
+	t.call("Page.navigate", map[string]any{"url": url}, nil)
 }
 
-func (b *tab) width(pixels int) {
-	b.t.Helper()
-	b.call("Emulation.setDeviceMetricsOverride", map[string]any{"width": pixels, "height": 900, "deviceScaleFactor": 1, "mobile": pixels < 600}, nil)
+func (t *tab) width(pixels int) {
+	t.t.Helper()
+	t.call("Emulation.setDeviceMetricsOverride", map[string]any{"width": pixels, "height": 900, "deviceScaleFactor": 1, "mobile": pixels < 600}, nil)
 }
 
 // sees waits until the page shows a text.
-func (b *tab) sees(text string) {
-	b.t.Helper()
+func (t *tab) sees(text string) {
+	t.t.Helper()
 	shown := ""
 	defer func() {
-		if b.t.Failed() {
-			b.t.Logf("the page shows:\n%s", shown)
+		if t.t.Failed() {
+			t.t.Logf("the page shows:\n%s", shown)
 		}
 	}()
-	await(b.t, 2*time.Minute, fmt.Sprintf("%q on the page", text), func() bool {
-		shown = b.eval("document.body?.innerText")
+	await(t.t, 2*time.Minute, fmt.Sprintf("%q on the page", text), func() bool {
+		shown = t.eval("document.body?.innerText")
 		return strings.Contains(shown, text)
 	})
 }
 
 // click waits for a button, link or summary in the page's main part that begins with a text, and clicks it.
-func (b *tab) click(text string) {
-	b.t.Helper()
-	b.do(fmt.Sprintf("click %q", text), `[...document.querySelectorAll("main a, main button, main summary")]
+func (t *tab) click(text string) {
+	t.t.Helper()
+	t.do(fmt.Sprintf("click %q", text), `[...document.querySelectorAll("main a, main button, main summary")]
 		.find((e) => e.checkVisibility() && !e.disabled && e.textContent.trim().startsWith(%s))`, "e.click()", text)
 }
 
 // fill waits for a field with a label, and for the option of a list, and writes or chooses a value.
-func (b *tab) fill(label, value string) {
-	b.t.Helper()
+func (t *tab) fill(label, value string) {
+	t.t.Helper()
 	set, err := json.Marshal(value)
 	if err != nil {
-		b.t.Fatal(err)
+		t.t.Fatal(err)
 	}
-	b.do(fmt.Sprintf("fill in %q", label), `[...document.querySelectorAll("label")]
+	t.do(fmt.Sprintf("fill in %q", label), `[...document.querySelectorAll("label")]
 		.find((e) => e.checkVisibility() && e.textContent.trim().startsWith(%s))?.control`,
 		"const v = "+string(set)+`; if (e.options && ![...e.options].some((o) => o.value === v)) return "";
 			e.focus(); e.value = v; for (const n of ["input", "change"]) e.dispatchEvent(new Event(n, { bubbles: true }))`, label)
 }
 
-func (b *tab) do(what, find, act, text string) {
-	b.t.Helper()
+func (t *tab) do(what, find, act, text string) {
+	t.t.Helper()
 	quoted, err := json.Marshal(text)
 	if err != nil {
-		b.t.Fatal(err)
+		t.t.Fatal(err)
 	}
-	await(b.t, 2*time.Minute, what, func() bool {
-		return b.eval(`(() => { const e = document.readyState === "complete" && `+fmt.Sprintf(find, quoted)+`; if (!e) return ""; `+act+`; return "done" })()`) == "done"
+	await(t.t, 2*time.Minute, what, func() bool {
+		return t.eval(`(() => { const e = document.readyState === "complete" && `+fmt.Sprintf(find, quoted)+`; if (!e) return ""; `+act+`; return "done" })()`) == "done"
 	})
 }
 
 // shoot takes pictures of the page, wide and narrow, light and dark, if HYPERVIGIL_SCREENSHOTS names a folder for them. Nothing may be wider
 // than a phone.
-func (b *tab) shoot(name string) {
-	b.t.Helper()
-	defer b.width(1280)
+func (t *tab) shoot(name string) {
+	t.t.Helper()
+	defer t.width(1280)
 	for _, pixels := range []int{1280, 390} {
-		b.width(pixels)
-		if got := b.eval("document.documentElement.scrollWidth"); got != fmt.Sprint(pixels) {
-			b.t.Errorf("%s: the page is %s pixels wide on a screen of %d", name, got, pixels)
+		t.width(pixels)
+		if got := t.eval("document.documentElement.scrollWidth"); got != fmt.Sprint(pixels) {
+			t.t.Errorf("%s: the page is %s pixels wide on a screen of %d", name, got, pixels)
 		}
-		if got := b.eval(`[...document.querySelectorAll("td")].filter((e) => e.checkVisibility() && e.offsetWidth < 50).map((e) => e.textContent).join()`); got != "" {
-			b.t.Errorf("%s: on a screen of %d pixels, a table has no room for %q", name, pixels, got)
+		if got := t.eval(`[...document.querySelectorAll("td")].filter((e) => e.checkVisibility() && e.offsetWidth < 50).map((e) => e.textContent).join()`); got != "" {
+			t.t.Errorf("%s: on a screen of %d pixels, a table has no room for %q", name, pixels, got)
 		}
 		for _, scheme := range []string{"light", "dark"} {
 			folder := os.Getenv("HYPERVIGIL_SCREENSHOTS")
 			if folder == "" {
 				continue
 			}
-			b.call("Emulation.setEmulatedMedia", map[string]any{"features": []any{map[string]string{"name": "prefers-color-scheme", "value": scheme}}}, nil)
+			t.call("Emulation.setEmulatedMedia", map[string]any{"features": []any{map[string]string{"name": "prefers-color-scheme", "value": scheme}}}, nil)
 			var picture struct{ Data string }
-			b.call("Page.captureScreenshot", map[string]any{"captureBeyondViewport": true}, &picture)
+			t.call("Page.captureScreenshot", map[string]any{"captureBeyondViewport": true}, &picture)
 			png, err := base64.StdEncoding.DecodeString(picture.Data)
 			if err == nil {
-				err = os.WriteFile(filepath.Join(folder, fmt.Sprintf("%02d-%s-%d-%s.png", b.took, name, pixels, scheme)), png, 0o600)
+				err = os.WriteFile(filepath.Join(folder, fmt.Sprintf("%02d-%s-%d-%s.png", t.took, name, pixels, scheme)), png, 0o600)
 			}
 			if err != nil {
-				b.t.Fatal(err)
+				t.t.Fatal(err)
 			}
 		}
 	}
-	b.took++
+	t.took++
 }

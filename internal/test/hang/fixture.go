@@ -50,7 +50,7 @@ type fixtureOptions struct {
 }
 
 // open opens a site; it is to be closed also after an error.
-func (s *fixture) open(o fixtureOptions) error {
+func (f *fixture) open(o fixtureOptions) error {
 	spec := model.Spec{Cluster: clusterName, Profile: model.Quick()}
 	add := func(name string) {
 		spec.Nodes = append(spec.Nodes, "HOST-"+name)
@@ -72,7 +72,7 @@ func (s *fixture) open(o fixtureOptions) error {
 	if err != nil {
 		return err
 	}
-	s.closers = append(s.closers, l.Close)
+	f.closers = append(f.closers, l.Close)
 	path, err := l.Config(lab.ConfigOptions{Encrypt: o.encrypt})
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ func (s *fixture) open(o fixtureOptions) error {
 			if err != nil {
 				return fmt.Errorf("open the peer %s: %w", name, err)
 			}
-			s.peers = append(s.peers, p)
+			f.peers = append(f.peers, p)
 			inventory = strings.ReplaceAll(inventory, l.Address(name), p.port.Addr().String())
 		}
 		machine, server := w.reason(o.stages(false)), w.reason(o.stages(true))
@@ -108,12 +108,12 @@ func (s *fixture) open(o fixtureOptions) error {
 			{module: "mssql_diagnostics", name: sql}, // its stream logs in once for several probes, and says what came of that
 		} {
 			t.name = clusterName + "/" + t.name
-			s.hung = append(s.hung, &t)
+			f.hung = append(f.hung, &t)
 		}
 	}
-	s.closers = append(s.closers, s.peers.close)
+	f.closers = append(f.closers, f.peers.close)
 	if o.healthy == "" {
-		s.hung = append(s.hung, &target{module: "wsfc", name: clusterName})
+		f.hung = append(f.hung, &target{module: "wsfc", name: clusterName})
 	}
 	path = filepath.Join(o.dir, "hang.yml")
 	if err := os.WriteFile(path, []byte(inventory), 0o600); err != nil {
@@ -124,25 +124,25 @@ func (s *fixture) open(o fixtureOptions) error {
 		if err != nil {
 			return err
 		}
-		s.handlers = append(s.handlers, e.Handler())
-		s.closers = append(s.closers, func() error {
+		f.handlers = append(f.handlers, e.Handler())
+		f.closers = append(f.closers, func() error {
 			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 			defer cancel()
 			return e.Close(ctx)
 		})
 	}
-	for _, t := range s.hung {
-		t.handler = s.handlers[0]
+	for _, t := range f.hung {
+		t.handler = f.handlers[0]
 	}
 	return nil
 }
 
 // close closes what was opened, the last first.
-func (s *fixture) close() error {
+func (f *fixture) close() error {
 	var errs []error
-	for _, c := range slices.Backward(s.closers) {
+	for _, c := range slices.Backward(f.closers) {
 		errs = append(errs, c())
 	}
-	s.closers = nil
+	f.closers = nil
 	return errors.Join(errs...)
 }

@@ -97,14 +97,14 @@ func neighbours(ctx context.Context, dir string, pairs int) (all []Neighbour, er
 }
 
 // ratio is how long a healthy target takes the first exporter, which has the hung ones as well, by how long it takes the second.
-func (s *fixture) ratio(ctx context.Context, t target) (float64, error) {
+func (f *fixture) ratio(ctx context.Context, t target) (float64, error) {
 	var took [2]time.Duration
 	order := []int{0, 1}
 	if time.Now().UnixNano()/1000%2 == 0 {
 		slices.Reverse(order)
 	}
 	for _, n := range order {
-		a, err := scrape(ctx, s.handlers[n], t.module, t.name, time.Minute)
+		a, err := scrape(ctx, f.handlers[n], t.module, t.name, time.Minute)
 		if err == nil && !a.success {
 			err = fmt.Errorf("%s of %s failed: %v", t.module, t.name, a.reasons)
 		}
@@ -117,8 +117,8 @@ func (s *fixture) ratio(ctx context.Context, t target) (float64, error) {
 }
 
 // keepHanging keeps two probes of peers under way until ctx ends, so that there is one at every moment.
-func (s *fixture) keepHanging(ctx context.Context, module string) {
-	of := slices.DeleteFunc(slices.Clone(s.hung), func(t *target) bool { return t.module != module })
+func (f *fixture) keepHanging(ctx context.Context, module string) {
+	of := slices.DeleteFunc(slices.Clone(f.hung), func(t *target) bool { return t.module != module })
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	for i := 0; ctx.Err() == nil; i++ {

@@ -128,12 +128,12 @@ type fixture struct {
 }
 
 // check writes a configuration, and checks it as both programs do.
-func (s *fixture) check(tree any) error {
-	s.t.Helper()
-	write(s.t, s.config, tree)
-	of, err := exporter.Check(s.config)
-	ofReceiver, receiverErr := receiver.Check(s.config)
-	s.look("a warning", strings.Join(append(of, ofReceiver...), "\n"))
+func (f *fixture) check(tree any) error {
+	f.t.Helper()
+	write(f.t, f.config, tree)
+	of, err := exporter.Check(f.config)
+	ofReceiver, receiverErr := receiver.Check(f.config)
+	f.look("a warning", strings.Join(append(of, ofReceiver...), "\n"))
 	return errors.Join(err, receiverErr)
 }
 
@@ -149,60 +149,60 @@ func write(t *testing.T, path string, tree any) {
 }
 
 // file writes a URL with a secret into a file of its own, and returns its path. As a whole, it is also a password or token.
-func (s *fixture) file(as string) string {
-	path := filepath.Join(s.t.TempDir(), "secret")
-	if err := os.WriteFile(path, []byte("http://"+s.address+"/"+s.secret("the file of "+as)), 0o600); err != nil {
-		s.t.Fatal(err)
+func (f *fixture) file(as string) string {
+	path := filepath.Join(f.t.TempDir(), "secret")
+	if err := os.WriteFile(path, []byte("http://"+f.address+"/"+f.secret("the file of "+as)), 0o600); err != nil {
+		f.t.Fatal(err)
 	}
 	return path
 }
 
 // plant puts secrets into a setting in each way that somebody could try, looks for them in the errors, and keeps the first one that is allowed.
-func (s *fixture) plant(f field) {
-	s.t.Helper()
+func (f *fixture) plant(where field) {
+	f.t.Helper()
 	ways := []any{
-		"http://ada:" + s.secret("the password in the URL "+f.String()) + "@" + s.address + "/x",
-		"http://" + s.address + "/x?key=" + s.secret("the query of the URL "+f.String()),
+		"http://ada:" + f.secret("the password in the URL "+where.String()) + "@" + f.address + "/x",
+		"http://" + f.address + "/x?key=" + f.secret("the query of the URL "+where.String()),
 	}
 	// A setting that accepts any word is a name, and shown. Only the options for HTTP clients have free text that is secret.
-	options := slices.Contains(f, any("alertmanagers")) || slices.Contains(f, any("prometheus"))
-	named := !options && (s.check(with(s.tree, f, "word")) == nil || s.check(with(s.tree, f, "base.dbo.word")) == nil)
-	if strings.HasSuffix(f.String(), "_file") || slices.Contains(f, any("files")) {
-		ways = append(ways, s.file(f.String()))
-	} else if options && f[len(f)-1] != "url" {
-		ways = append(ways, s.secret("the text "+f.String()))
+	options := slices.Contains(where, any("alertmanagers")) || slices.Contains(where, any("prometheus"))
+	named := !options && (f.check(with(f.tree, where, "word")) == nil || f.check(with(f.tree, where, "base.dbo.word")) == nil)
+	if strings.HasSuffix(where.String(), "_file") || slices.Contains(where, any("files")) {
+		ways = append(ways, f.file(where.String()))
+	} else if options && where[len(where)-1] != "url" {
+		ways = append(ways, f.secret("the text "+where.String()))
 	}
 	for _, way := range ways {
-		next := with(s.tree, f, way)
-		err := s.check(next)
+		next := with(f.tree, where, way)
+		err := f.check(next)
 		if err == nil && !named {
-			s.tree = next
+			f.tree = next
 			return
 		}
 		if err != nil {
-			s.look("an error", err.Error())
+			f.look("an error", err.Error())
 		}
 	}
 }
 
 // sections are settings that are valid only together.
-func (s *fixture) sections() {
-	s.t.Helper()
-	url := "http://" + s.address
+func (f *fixture) sections() {
+	f.t.Helper()
+	url := "http://" + f.address
 	for _, of := range []struct {
 		at    field
 		value any
 	}{
-		{field{"credentials", "standard"}, map[string]any{"username": "ada", "password_file": s.file("a credential")}},
+		{field{"credentials", "standard"}, map[string]any{"username": "ada", "password_file": f.file("a credential")}},
 		{field{"receiver", "alertmanagers"}, []any{map[string]any{"url": url, "oauth2": map[string]any{
-			"client_id": "hypervigil", "token_url": url + "/token", "client_secret_file": s.file("oauth2"),
+			"client_id": "hypervigil", "token_url": url + "/token", "client_secret_file": f.file("oauth2"),
 		}}}},
-		{field{"receiver", "prometheus"}, map[string]any{"url": url, "basic_auth": map[string]any{"username": "ada", "password_file": s.file("basic_auth")}}},
-		{field{"receiver", "approvers"}, []any{map[string]any{"name": "ada", "token_file": s.file("an approver")}}},
+		{field{"receiver", "prometheus"}, map[string]any{"url": url, "basic_auth": map[string]any{"username": "ada", "password_file": f.file("basic_auth")}}},
+		{field{"receiver", "approvers"}, []any{map[string]any{"name": "ada", "token_file": f.file("an approver")}}},
 	} {
-		s.tree = with(s.tree, of.at, of.value)
-		if err := s.check(s.tree); err != nil {
-			s.t.Fatal(err)
+		f.tree = with(f.tree, of.at, of.value)
+		if err := f.check(f.tree); err != nil {
+			f.t.Fatal(err)
 		}
 	}
 }
@@ -322,7 +322,7 @@ func TestNoSecretIsShown(t *testing.T) { // the commands keep rejected passwords
 }
 
 // stored looks through all files of the receiver.
-func (s *fixture) stored(dir string) {
+func (f *fixture) stored(dir string) {
 	recorded := false
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -342,11 +342,11 @@ func (s *fixture) stored(dir string) {
 				return err
 			}
 		}
-		s.look(filepath.Base(path), string(b))
+		f.look(filepath.Base(path), string(b))
 		return nil
 	})
 	if err != nil || !recorded {
-		s.t.Errorf("recorded for replay: %v, %v", recorded, err)
+		f.t.Errorf("recorded for replay: %v, %v", recorded, err)
 	}
 }
 

@@ -41,8 +41,8 @@ type listed struct {
 }
 
 // Import implements types.Importer. "go list -deps" lists a package after those that it imports.
-func (p listed) Import(path string) (*types.Package, error) {
-	if found := p.checked[cmp.Or(p.ImportMap[path], path)]; found != nil {
+func (l listed) Import(path string) (*types.Package, error) {
+	if found := l.checked[cmp.Or(l.ImportMap[path], path)]; found != nil {
 		return found, nil
 	}
 	return nil, fmt.Errorf("go list did not list %s", path)

@@ -64,15 +64,15 @@ type directoryFixture struct {
 }
 
 // windows answers the decrypted requests for all machines.
-func (s *directoryFixture) windows(t *testing.T) http.Handler {
+func (d *directoryFixture) windows(t *testing.T) http.Handler {
 	t.Helper()
-	ca, err := os.ReadFile(s.lab.CAFile())
+	ca, err := os.ReadFile(d.lab.CAFile())
 	if err != nil {
 		t.Fatal(err)
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
-	password, err := os.ReadFile(filepath.Join(filepath.Dir(s.config), "winrm-reader.pass"))
+	password, err := os.ReadFile(filepath.Join(filepath.Dir(d.config), "winrm-reader.pass"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,18 +80,18 @@ func (s *directoryFixture) windows(t *testing.T) http.Handler {
 		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}},
 		Rewrite: func(r *httputil.ProxyRequest) {
 			name, _, _ := strings.Cut(r.In.Host, ".")
-			r.SetURL(&url.URL{Scheme: "https", Host: s.lab.Address(strings.ToUpper(name))})
+			r.SetURL(&url.URL{Scheme: "https", Host: d.lab.Address(strings.ToUpper(name))})
 			r.Out.SetBasicAuth("hv-reader", strings.TrimSpace(string(password)))
 		},
 	}
 }
 
 // configure writes a hypervigil.yml for the domain, in which one account has all roles, and returns its path and that of the password.
-func (s *directoryFixture) configure(t *testing.T, account string, scheme config.Scheme, password string) (path, secret string) {
+func (d *directoryFixture) configure(t *testing.T, account string, scheme config.Scheme, password string) (path, secret string) {
 	t.Helper()
 	dir := t.TempDir()
 	path, secret = filepath.Join(dir, "hypervigil.yml"), filepath.Join(dir, "password")
-	text, err := os.ReadFile(s.config)
+	text, err := os.ReadFile(d.config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,8 +104,8 @@ func (s *directoryFixture) configure(t *testing.T, account string, scheme config
 		"reader: winrm-reader", "reader: domain", "operator: winrm-operator", "operator: domain", "guest_operator: guest-operator",
 		"guest_operator: domain", "winrm: https", "winrm: http",
 	}
-	for _, name := range s.machines {
-		changes = append(changes, `"`+s.lab.Address(name)+`"`, strings.ToLower(name+"."+adtest.Realm))
+	for _, name := range d.machines {
+		changes = append(changes, `"`+d.lab.Address(name)+`"`, strings.ToLower(name+"."+adtest.Realm))
 	}
 	write(t, path, strings.NewReplacer(changes...).Replace(string(text)))
 	write(t, secret, password)
@@ -120,12 +120,12 @@ func write(t *testing.T, path, text string) {
 }
 
 // login starts all programs with a wrong password, which must not lock the account, and corrects it.
-func (s *directoryFixture) login(t *testing.T, scheme config.Scheme) {
+func (d *directoryFixture) login(t *testing.T, scheme config.Scheme) {
 	account := "hv-" + string(scheme)
-	s.domain.Add(account, "Right-Pa55", adtest.Everywhere)
-	path, secret := s.configure(t, account, scheme, "Wrong-Pa55")
-	found := together(t, path, func() bool { return s.domain.Rejected(account) > 0 })
-	if n := s.domain.Rejected(account); n < 1 || n > 4 {
+	d.domain.Add(account, "Right-Pa55", adtest.Everywhere)
+	path, secret := d.configure(t, account, scheme, "Wrong-Pa55")
+	found := together(t, path, func() bool { return d.domain.Rejected(account) > 0 })
+	if n := d.domain.Rejected(account); n < 1 || n > 4 {
 		t.Errorf("the domain has counted %d wrong passwords, want 1 to 4: the fifth one locks the account\n%s", n, found)
 	}
 	write(t, secret, "Right-Pa55")
@@ -138,9 +138,9 @@ func (s *directoryFixture) login(t *testing.T, scheme config.Scheme) {
 }
 
 // late logs in with a new account that the preferred domain controller does not know yet. Replication can take hours.
-func (s *directoryFixture) late(t *testing.T) {
-	s.domain.Add("hv-late", "Right-Pa55", adtest.FirstOnly)
-	path, _ := s.configure(t, "hv-late", config.Kerberos, "Right-Pa55")
+func (d *directoryFixture) late(t *testing.T) {
+	d.domain.Add("hv-late", "Right-Pa55", adtest.FirstOnly)
+	path, _ := d.configure(t, "hv-late", config.Kerberos, "Right-Pa55")
 	const soon = 30 * time.Second
 	probe := newProbe(t, path)
 	for began := time.Now(); ; time.Sleep(time.Second) {

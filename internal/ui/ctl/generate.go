@@ -150,13 +150,13 @@ func addRules(add adder) {
 }
 
 // put writes the file and those that belong beside it. Standard output gets only the first.
-func (f generated) put(stdout io.Writer, dir string, force bool) error {
+func (g generated) put(stdout io.Writer, dir string, force bool) error {
 	if dir == "" {
-		return put(stdout, dir, f.name, f.content, force)
+		return put(stdout, dir, g.name, g.content, force)
 	}
 	var files []output
-	for _, g := range append([]generated{f}, f.beside...) {
-		files = append(files, output{path: filepath.Join(dir, g.name), content: g.content, force: force || g.force})
+	for _, file := range append([]generated{g}, g.beside...) {
+		files = append(files, output{path: filepath.Join(dir, file.name), content: file.content, force: force || file.force})
 	}
 	return putAll(stdout, files)
 }

@@ -70,46 +70,46 @@ func putAll(stdout io.Writer, files []output) error {
 // write writes the content beside the file that it will replace in one step, because Prometheus may reload at any time. part is empty if the
 // file has this content already. An existing file that differs can contain the site's own jobs or receivers, so only force replaces it. The
 // new one gets its owner, mode and ACL.
-func (f output) write() (part, target string, err error) {
-	if err := os.MkdirAll(filepath.Dir(f.path), 0o755); err != nil {
+func (o output) write() (part, target string, err error) {
+	if err := os.MkdirAll(filepath.Dir(o.path), 0o755); err != nil {
 		return "", "", fmt.Errorf("create folder --out: %w", err)
 	}
-	target = f.path
-	if to, err := filepath.EvalSymlinks(f.path); err == nil { // a link stays, and the file that it leads to changes
+	target = o.path
+	if to, err := filepath.EvalSymlinks(o.path); err == nil { // a link stays, and the file that it leads to changes
 		target = to
 	}
-	rights := f.rights
+	rights := o.rights
 	if rights == nil {
 		// Prometheus and Alertmanager run as other users and have to read it. It contains no secrets.
 		rights = func(file string) error { return os.Chmod(file, 0o644) }
 	}
-	switch old, err := os.ReadFile(f.path); {
+	switch old, err := os.ReadFile(o.path); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		return "", "", fmt.Errorf("write %s: %w", f.path, err)
-	case bytes.Equal(old, f.content):
+		return "", "", fmt.Errorf("write %s: %w", o.path, err)
+	case bytes.Equal(old, o.content):
 		return "", target, nil
-	case !f.force:
-		return "", "", fmt.Errorf("%s %w; write to another folder and compare, or overwrite it with --force", f.path, errDiffers)
+	case !o.force:
+		return "", "", fmt.Errorf("%s %w; write to another folder and compare, or overwrite it with --force", o.path, errDiffers)
 	default:
-		info, err := os.Stat(f.path)
+		info, err := os.Stat(o.path)
 		if err != nil {
-			return "", "", fmt.Errorf("write %s: %w", f.path, err)
+			return "", "", fmt.Errorf("write %s: %w", o.path, err)
 		}
 		rights = func(file string) error { return copyRights(file, target, info) }
 	}
-	temporary, err := os.CreateTemp(filepath.Dir(target), "."+filepath.Base(f.path)+".*") // nobody else can read it
+	temporary, err := os.CreateTemp(filepath.Dir(target), "."+filepath.Base(o.path)+".*") // nobody else can read it
 	if err != nil {
-		return "", "", fmt.Errorf("write %s: %w", f.path, err)
+		return "", "", fmt.Errorf("write %s: %w", o.path, err)
 	}
-	_, err = temporary.Write(f.content)
+	_, err = temporary.Write(o.content)
 	if err == nil {
 		err = rights(temporary.Name())
 	}
 	// Without Sync, a power failure could leave an empty file in the place of the old one.
 	if err = errors.Join(err, temporary.Sync(), temporary.Close()); err != nil {
 		os.Remove(temporary.Name())
-		return "", "", fmt.Errorf("write %s: %w", f.path, err)
+		return "", "", fmt.Errorf("write %s: %w", o.path, err)
 	}
 	return temporary.Name(), target, nil
 }

@@ -22,27 +22,27 @@ type counting struct {
 	grantors, services int
 }
 
-func (k *counting) answer(ctx context.Context, count *int) (ticket, error) {
-	k.mu.Lock()
+func (c *counting) answer(ctx context.Context, count *int) (ticket, error) {
+	c.mu.Lock()
 	*count++
-	err := k.err
-	k.mu.Unlock()
-	if k.hang {
+	err := c.err
+	c.mu.Unlock()
+	if c.hang {
 		<-ctx.Done()
 		return ticket{}, &Error{Cause: Silent, err: ctx.Err()}
 	}
 	now := time.Now()
-	return ticket{begin: now, end: now.Add(k.life), present: err == nil}, err
+	return ticket{begin: now, end: now.Add(c.life), present: err == nil}, err
 }
 
-func (k *counting) grantor(ctx context.Context) (ticket, error) { return k.answer(ctx, &k.grantors) }
+func (c *counting) grantor(ctx context.Context) (ticket, error) { return c.answer(ctx, &c.grantors) }
 
-func (k *counting) service(ctx context.Context, g ticket, _ string) (ticket, error) {
-	t, err := k.answer(ctx, &k.services)
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.serviceErr != nil {
-		return ticket{}, k.serviceErr
+func (c *counting) service(ctx context.Context, g ticket, _ string) (ticket, error) {
+	t, err := c.answer(ctx, &c.services)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.serviceErr != nil {
+		return ticket{}, c.serviceErr
 	}
 	if t.end.After(g.end) {
 		t.end = g.end // as every KDC has it
@@ -50,22 +50,22 @@ func (k *counting) service(ctx context.Context, g ticket, _ string) (ticket, err
 	return t, err
 }
 
-func (k *counting) fail(err error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.err = err
+func (c *counting) fail(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.err = err
 }
 
-func (k *counting) failServices(err error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.serviceErr = err
+func (c *counting) failServices(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.serviceErr = err
 }
 
-func (k *counting) asked() (grantors, services int) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.grantors, k.services
+func (c *counting) asked() (grantors, services int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.grantors, c.services
 }
 
 // kept makes a client of a counting KDC inside a bubble.

@@ -102,16 +102,16 @@ type Blocked struct {
 }
 
 // Error says what was rejected, and until when it is not sent again.
-func (h *Blocked) Error() string {
-	if h.Until.IsZero() {
-		return h.Err.Error()
+func (b *Blocked) Error() string {
+	if b.Until.IsZero() {
+		return b.Err.Error()
 	}
-	return fmt.Sprintf("%v; not tried again before %s unless the password changes or its file is saved again, so that the account is not locked", h.Err,
-		h.Until.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("%v; not tried again before %s unless the password changes or its file is saved again, so that the account is not locked", b.Err,
+		b.Until.UTC().Format(time.RFC3339))
 }
 
 // Unwrap returns the peer's answer.
-func (h *Blocked) Unwrap() error { return h.Err }
+func (b *Blocked) Unwrap() error { return b.Err }
 
 // Text is the text of an error without until when the password is held back, for readers who learn that once, beside it.
 func Text(err error) string {
@@ -240,8 +240,8 @@ func NewSparing(s Scope, l log.Logger) *Guard {
 // Try asks whether a password may be sent to a peer now, and waits for the result of another try: for a moment, or until ctx ends if that
 // is a first try. Call it just before the password or its proof is sent, so that a peer that never gets that far delays nobody. The error
 // is a *Blocked, or that of ctx if it was already over. The caller must end the returned Try by one of its methods.
-func (k *Guard) Try(ctx context.Context, peer, secret string) (*Try, error) {
-	if k == nil {
+func (g *Guard) Try(ctx context.Context, peer, secret string) (*Try, error) {
+	if g == nil {
 		return nil, nil
 	}
 	digest := sha256.Sum256([]byte(secret))
@@ -249,7 +249,7 @@ func (k *Guard) Try(ctx context.Context, peer, secret string) (*Try, error) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		try, held, pending := k.decide(time.Now(), peer, digest)
+		try, held, pending := g.decide(time.Now(), peer, digest)
 		switch {
 		case held != nil:
 			return nil, held
@@ -269,13 +269,13 @@ func (k *Guard) Try(ctx context.Context, peer, secret string) (*Try, error) {
 }
 
 // Check reports whether a password is held back from a peer, without using it. The error is a *Blocked.
-func (k *Guard) Check(peer, secret string) error {
-	if k == nil {
+func (g *Guard) Check(peer, secret string) error {
+	if g == nil {
 		return nil
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if p, held := k.blocked(time.Now(), peer, sha256.Sum256([]byte(secret))); held != nil && !k.retryOf(p).granted(time.Now()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p, held := g.blocked(time.Now(), peer, sha256.Sum256([]byte(secret))); held != nil && !g.retryOf(p).granted(time.Now()) {
 		return held
 	}
 	return nil
@@ -283,15 +283,15 @@ func (k *Guard) Check(peer, secret string) error {
 
 // Held returns until when a rejected password is held back: from all peers if it is that of a domain account, otherwise from any. It is zero
 // if the password may be sent.
-func (k *Guard) Held() time.Time {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (g *Guard) Held() time.Time {
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	now := time.Now()
-	if k.scope == Domain {
-		return k.account.held(now, true, k.limit())
+	if g.scope == Domain {
+		return g.account.held(now, true, g.limit())
 	}
 	last := time.Time{}
-	for _, p := range k.peers {
+	for _, p := range g.peers {
 		if until := p.held(now); until.After(last) {
 			last = until
 		}
@@ -300,59 +300,59 @@ func (k *Guard) Held() time.Time {
 }
 
 // blocked returns what is known about a peer, and why the password must not be sent to it, if so. The caller holds the lock.
-func (k *Guard) blocked(now time.Time, peer string, digest [sha256.Size]byte) (*peerState, *Blocked) {
-	if digest != k.digest {
-		k.digest, k.account = digest, account{}
-		clear(k.peers)
-		k.remember()
+func (g *Guard) blocked(now time.Time, peer string, digest [sha256.Size]byte) (*peerState, *Blocked) {
+	if digest != g.digest {
+		g.digest, g.account = digest, account{}
+		clear(g.peers)
+		g.remember()
 	}
-	p := k.peer(peer)
+	p := g.peer(peer)
 	if until := p.held(now); !until.IsZero() {
 		return p, &Blocked{Err: p.refused, Until: until}
 	}
-	if k.scope == Domain {
-		if until := k.account.held(now, p.authenticated, k.limit()); !until.IsZero() {
-			return p, &Blocked{Err: k.account.err, Until: until}
+	if g.scope == Domain {
+		if until := g.account.held(now, p.authenticated, g.limit()); !until.IsZero() {
+			return p, &Blocked{Err: g.account.err, Until: until}
 		}
-		if until := k.account.at.Add(starting); k.account.booting && k.account.refusals > 0 && p.starts(now) && now.Before(until) {
-			return p, &Blocked{Err: k.account.err, Until: until}
+		if until := g.account.at.Add(starting); g.account.booting && g.account.refusals > 0 && p.starts(now) && now.Before(until) {
+			return p, &Blocked{Err: g.account.err, Until: until}
 		}
 	}
 	return p, nil
 }
 
 // peer returns what is known about a peer. The caller holds the lock.
-func (k *Guard) peer(name string) *peerState {
-	if k.peers[name] == nil {
-		k.peers[name] = &peerState{}
+func (g *Guard) peer(name string) *peerState {
+	if g.peers[name] == nil {
+		g.peers[name] = &peerState{}
 	}
-	return k.peers[name]
+	return g.peers[name]
 }
 
 // unproven reports whether nobody has accepted the password of a domain account, now or in an earlier run. The caller holds the lock.
-func (k *Guard) unproven() bool { return k.scope == Domain && !k.account.authenticated && !k.known }
+func (g *Guard) unproven() bool { return g.scope == Domain && !g.account.authenticated && !g.known }
 
 // limit is how many rejections block a domain account. The caller holds the lock.
-func (k *Guard) limit() int {
-	if k.unproven() {
-		return k.first
+func (g *Guard) limit() int {
+	if g.unproven() {
+		return g.first
 	}
 	return maxRejections
 }
 
 // decide returns a new try, or the reason why none is allowed, or the other try to wait for.
-func (k *Guard) decide(now time.Time, peer string, digest [sha256.Size]byte) (*Try, *Blocked, *Try) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	p, held := k.blocked(now, peer, digest)
-	if r := k.retryOf(p); held != nil && !r.granted(now) {
+func (g *Guard) decide(now time.Time, peer string, digest [sha256.Size]byte) (*Try, *Blocked, *Try) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	p, held := g.blocked(now, peer, digest)
+	if r := g.retryOf(p); held != nil && !r.granted(now) {
 		return nil, held, nil
 	}
 	pending, doubtful := &p.pending, !p.authenticated
-	if k.scope == Domain {
-		pending, doubtful = &k.account.pending, !k.account.authenticated || k.account.refusals > 0
+	if g.scope == Domain {
+		pending, doubtful = &g.account.pending, !g.account.authenticated || g.account.refusals > 0
 	}
-	t := &Try{keeper: k, peer: peer, digest: digest, began: now, first: k.unproven(), starts: p.starts(now), over: make(chan struct{})}
+	t := &Try{keeper: g, peer: peer, digest: digest, began: now, first: g.unproven(), starts: p.starts(now), over: make(chan struct{})}
 	if doubtful || t.starts {
 		if (*pending).excludes(now) {
 			return nil, nil, *pending
@@ -360,7 +360,7 @@ func (k *Guard) decide(now time.Time, peer string, digest [sha256.Size]byte) (*T
 		*pending = t
 	}
 	if held != nil {
-		t.retried = k.retryOf(p).use(now)
+		t.retried = g.retryOf(p).use(now)
 	}
 	return t, nil, nil
 }
@@ -452,19 +452,19 @@ func (t *Try) Answered() {
 // counts as one for the account. The peer itself is not asked for a minute, so that another one can show that the password is right. The
 // error must not contain the password.
 func (t *Try) Unanswered(err error) {
-	t.end(func(k *Guard, p *peerState) bool {
-		if !t.first || !k.unproven() {
+	t.end(func(g *Guard, p *peerState) bool {
+		if !t.first || !g.unproven() {
 			return false
 		}
 		now := time.Now()
 		err = &unansweredError{t.peer, err}
 		*p = peerState{refused: err, at: now, second: now.Add(starting), doubted: true}
-		k.account.refused(now, err)
+		g.account.refused(now, err)
 		until := p.held(now)
-		if all := k.account.held(now, false, k.limit()); !all.IsZero() {
+		if all := g.account.held(now, false, g.limit()); !all.IsZero() {
 			until = all
 		}
-		_ = level.Warn(k.logger).Log("msg", "login not answered, password not sent again for now", "peer", t.peer, "until",
+		_ = level.Warn(g.logger).Log("msg", "login not answered, password not sent again for now", "peer", t.peer, "until",
 			until.Format(time.RFC3339), "err", err)
 		return true
 	})
@@ -492,17 +492,17 @@ func (t *Try) Accepted() {
 	if t != nil && t.retried != nil {
 		defer t.retried(t.peer)
 	}
-	t.end(func(k *Guard, p *peerState) bool {
+	t.end(func(g *Guard, p *peerState) bool {
 		if p.refused != nil {
-			_ = level.Info(k.logger).Log("msg", "password accepted again", "peer", t.peer)
+			_ = level.Info(g.logger).Log("msg", "password accepted again", "peer", t.peer)
 		}
 		now := time.Now()
-		news := k.scope == Domain && !k.account.authenticated || k.account.refusals > 0 || p.refused != nil || len(k.earlier) > 0
-		k.earlier = slices.DeleteFunc(k.earlier, func(r Refusal) bool { return k.scope == Domain || r.Peer == t.peer })
-		if t.retried != nil && k.scope == Domain { // the account works again, so the other peers may accept it too
-			k.forgive()
+		news := g.scope == Domain && !g.account.authenticated || g.account.refusals > 0 || p.refused != nil || len(g.earlier) > 0
+		g.earlier = slices.DeleteFunc(g.earlier, func(r Refusal) bool { return g.scope == Domain || r.Peer == t.peer })
+		if t.retried != nil && g.scope == Domain { // the account works again, so the other peers may accept it too
+			g.forgive()
 		}
-		k.account = account{authenticated: true, accepted: now, retry: retry{used: k.account.retry.used}}
+		g.account = account{authenticated: true, accepted: now, retry: retry{used: g.account.retry.used}}
 		*p = peerState{authenticated: true, accepted: now}
 		return news
 	})
@@ -532,9 +532,9 @@ func (t *Try) Doubted(err error) {
 		t.Refused(err)
 		return
 	}
-	t.end(func(k *Guard, p *peerState) bool {
+	t.end(func(g *Guard, p *peerState) bool {
 		if p.refused == nil {
-			_ = level.Warn(k.logger).Log("msg", "password rejected over HTTP", "peer", t.peer, "err", err)
+			_ = level.Warn(g.logger).Log("msg", "password rejected over HTTP", "peer", t.peer, "err", err)
 		}
 		now := time.Now()
 		*p = peerState{authenticated: p.authenticated, accepted: p.accepted, refused: err, at: now, second: now.Add(starting), doubted: true}
@@ -543,19 +543,19 @@ func (t *Try) Doubted(err error) {
 }
 
 // trusts reports whether any peer has accepted the password of a domain account.
-func (k *Guard) trusts() bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.scope == Domain && k.account.authenticated
+func (g *Guard) trusts() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.scope == Domain && g.account.authenticated
 }
 
 // refused blocks the password: for a moment if it is probably right, otherwise until it can no longer lock an account.
 func (t *Try) refused(err error, moment time.Duration, right func(*peerState, time.Time) bool) {
-	t.end(func(k *Guard, p *peerState) bool {
+	t.end(func(g *Guard, p *peerState) bool {
 		now := time.Now()
-		a := &k.account
+		a := &g.account
 		second := time.Time{}
-		if right(p, now) && (k.scope == Machine || a.refusals == 0) {
+		if right(p, now) && (g.scope == Machine || a.refusals == 0) {
 			second = now.Add(moment)
 		}
 		*p = peerState{refused: err, at: now, second: second}
@@ -567,7 +567,7 @@ func (t *Try) refused(err error, moment time.Duration, right func(*peerState, ti
 			a.refusals = before + 1
 		}
 		a.booting = moment == starting
-		_ = level.Warn(k.logger).Log("msg", "password rejected, not sent again for now", "peer", t.peer, "until",
+		_ = level.Warn(g.logger).Log("msg", "password rejected, not sent again for now", "peer", t.peer, "until",
 			p.held(now).Format(time.RFC3339), "err", err)
 		return true
 	})

@@ -44,9 +44,9 @@ func (d *directory) login(password string) bool {
 }
 
 // probe asks one peer as a probe does.
-func probe(t *testing.T, k *Guard, d *directory, peer, secret string) error {
+func probe(t *testing.T, g *Guard, d *directory, peer, secret string) error {
 	t.Helper()
-	try, err := k.Try(t.Context(), peer, secret)
+	try, err := g.Try(t.Context(), peer, secret)
 	if err != nil {
 		return err
 	}
@@ -480,8 +480,8 @@ func TestTwoFaultyMachinesOfThree(t *testing.T) {
 // allowed after a minute. A password that changes during a restart, at any minute of the hour, does not lock its account.
 func TestARefusalAtAStart(t *testing.T) {
 	t.Parallel()
-	probeAtStart := func(t *testing.T, k *Guard, d *directory, secret string) error {
-		try, err := k.Try(t.Context(), "SQL01", secret)
+	probeAtStart := func(t *testing.T, g *Guard, d *directory, secret string) error {
+		try, err := g.Try(t.Context(), "SQL01", secret)
 		if err != nil {
 			return err
 		}
@@ -524,8 +524,8 @@ func TestARefusalAtAStart(t *testing.T) {
 					time.Sleep(time.Second)
 					continue
 				case second >= back && second < back+120:
-					login = func(t *testing.T, k *Guard, d *directory, _, secret string) error {
-						return probeAtStart(t, k, d, secret)
+					login = func(t *testing.T, g *Guard, d *directory, _, secret string) error {
+						return probeAtStart(t, g, d, secret)
 					}
 				}
 				if second%15 == 0 {
@@ -582,8 +582,8 @@ func TestForgedRejectionBlocksOneServer(t *testing.T) {
 
 // slowly logs in at a peer whose domain answers after delay, as the clients do: the domain counts at once, and a first try gets its answer
 // even if the caller has left.
-func slowly(ctx context.Context, k *Guard, d *directory, mu *sync.Mutex, peer, secret string, delay time.Duration) error {
-	try, err := k.Try(ctx, peer, secret)
+func slowly(ctx context.Context, g *Guard, d *directory, mu *sync.Mutex, peer, secret string, delay time.Duration) error {
+	try, err := g.Try(ctx, peer, secret)
 	if err != nil {
 		return err
 	}

@@ -37,16 +37,16 @@ var errEnded = errors.New("the program ended before the answer")
 
 // Settle waits a moment for the answer to a first try, before the process ends. Without one, that counts as a rejection if the password was
 // sent.
-func (k *Guard) Settle() {
-	k.mu.Lock()
-	pending := k.account.pending
-	k.mu.Unlock()
+func (g *Guard) Settle() {
+	g.mu.Lock()
+	pending := g.account.pending
+	g.mu.Unlock()
 	if !pending.First() {
 		return
 	}
 	select {
 	case <-pending.over:
-	case <-time.After(k.timeout):
+	case <-time.After(g.timeout):
 		if pending.sent.Load() {
 			pending.Unanswered(errEnded)
 		} else {
@@ -56,27 +56,27 @@ func (k *Guard) Settle() {
 }
 
 // Rejections returns the rejections that still count. ok is false if there are none.
-func (k *Guard) Rejections() (m Memory, ok bool) {
-	m = k.memory()
+func (g *Guard) Rejections() (m Memory, ok bool) {
+	m = g.memory()
 	return m, m.Counts()
 }
 
 // Known returns the rejections that still count, and whether the password of a domain account was accepted. ok is false if neither is known.
-func (k *Guard) Known() (m Memory, ok bool) {
-	m = k.memory()
+func (g *Guard) Known() (m Memory, ok bool) {
+	m = g.memory()
 	return m, m.Accepted || m.Counts()
 }
 
-func (k *Guard) memory() Memory {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.recalled != nil { // the password was not used in this run
-		return *k.recalled
+func (g *Guard) memory() Memory {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.recalled != nil { // the password was not used in this run
+		return *g.recalled
 	}
-	m := Memory{AcceptedAt: k.account.accepted, Saved: k.saved, Peers: slices.Clone(k.earlier)}
-	m.Accepted = k.scope == Domain && !k.unproven() && k.account.refusals < maxRejections // otherwise it has probably changed
-	for peer, p := range k.peers {
-		if p.refused == nil || time.Since(p.at) >= silence || p.doubted && !k.unproven() {
+	m := Memory{AcceptedAt: g.account.accepted, Saved: g.saved, Peers: slices.Clone(g.earlier)}
+	m.Accepted = g.scope == Domain && !g.unproven() && g.account.refusals < maxRejections // otherwise it has probably changed
+	for peer, p := range g.peers {
+		if p.refused == nil || time.Since(p.at) >= silence || p.doubted && !g.unproven() {
 			continue
 		}
 		r := Refusal{Peer: peer, At: p.at, Message: p.refused.Error()}
@@ -91,94 +91,94 @@ func (k *Guard) memory() Memory {
 }
 
 // OnChange sets what is called as soon as Known has changed, before another login begins. Call it before the first login.
-func (k *Guard) OnChange(f func()) { k.changed = f }
+func (g *Guard) OnChange(f func()) { g.changed = f }
 
 // Unwatched says that the password has no file which shows whether it has changed since an earlier run. So it is sent once more after a
 // restart, but not a third time.
-func (k *Guard) Unwatched() { k.unwatched, k.first = true, 1 }
+func (g *Guard) Unwatched() { g.unwatched, g.first = true, 1 }
 
 // Recall gives a new Guard what an earlier process knew. It counts if the same password is tried again.
-func (k *Guard) Recall(m Memory) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.recalled = &m
+func (g *Guard) Recall(m Memory) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.recalled = &m
 }
 
 // Inherit gives a new Guard what that of another credential for the same account knows. It counts if the same password is tried again.
-func (k *Guard) Inherit(from *Guard) {
+func (g *Guard) Inherit(from *Guard) {
 	from.mu.Lock()
 	recalled := from.recalled
 	from.mu.Unlock()
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.inherited = append(k.inherited, from)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.inherited = append(g.inherited, from)
 	if recalled != nil {
-		k.recalled = recalled
+		g.recalled = recalled
 	}
 }
 
 // Saved says when the file of the password was saved. Saving it again has the same effect as a new password: it is sent once more, because
 // somebody may have unlocked or corrected the account.
-func (k *Guard) Saved(at time.Time) {
-	if k == nil {
+func (g *Guard) Saved(at time.Time) {
+	if g == nil {
 		return
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if !at.After(k.saved) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !at.After(g.saved) {
 		return
 	}
-	if !k.saved.IsZero() {
-		k.forgive()
+	if !g.saved.IsZero() {
+		g.forgive()
 	}
-	k.saved = at
+	g.saved = at
 }
 
 // forgive forgets all rejections. The caller holds the lock.
-func (k *Guard) forgive() {
-	maps.DeleteFunc(k.peers, func(_ string, p *peerState) bool { return p.refused != nil })
-	k.account.refusals = 0
+func (g *Guard) forgive() {
+	maps.DeleteFunc(g.peers, func(_ string, p *peerState) bool { return p.refused != nil })
+	g.account.refusals = 0
 }
 
 // remember applies what was inherited and recalled if the password is still the same. The caller holds the lock.
-func (k *Guard) remember() {
-	m, guards := k.recalled, k.inherited
-	k.recalled, k.inherited, k.known = nil, nil, false
-	for _, g := range guards {
-		k.adopt(g)
+func (g *Guard) remember() {
+	m, guards := g.recalled, g.inherited
+	g.recalled, g.inherited, g.known = nil, nil, false
+	for _, other := range guards {
+		g.adopt(other)
 	}
-	if m == nil || !m.Saved.Equal(k.saved) { // saving the file again has the same effect as a new password
+	if m == nil || !m.Saved.Equal(g.saved) { // saving the file again has the same effect as a new password
 		return
 	}
-	if k.unwatched {
-		k.earlier = slices.DeleteFunc(slices.Clone(m.Peers), func(r Refusal) bool { return !r.counts() })
+	if g.unwatched {
+		g.earlier = slices.DeleteFunc(slices.Clone(m.Peers), func(r Refusal) bool { return !r.counts() })
 	} else {
-		k.known = k.known || m.Accepted
-		if m.AcceptedAt.After(k.account.accepted) {
-			k.account.accepted = m.AcceptedAt
+		g.known = g.known || m.Accepted
+		if m.AcceptedAt.After(g.account.accepted) {
+			g.account.accepted = m.AcceptedAt
 		}
 	}
 	for _, r := range m.Peers {
-		if !r.counts() || k.unwatched && !k.twice(r.Peer) {
+		if !r.counts() || g.unwatched && !g.twice(r.Peer) {
 			continue
 		}
 		err := errors.New(r.Message)
-		k.peers[r.Peer] = &peerState{refused: err, at: r.At, second: r.Again}
+		g.peers[r.Peer] = &peerState{refused: err, at: r.At, second: r.Again}
 		if r.At.Before(m.AcceptedAt) { // another peer accepted the password since
 			continue
 		}
-		k.account.refusals++
-		if r.At.After(k.account.at) {
-			k.account.at, k.account.err = r.At, err
+		g.account.refusals++
+		if r.At.After(g.account.at) {
+			g.account.at, g.account.err = r.At, err
 		}
 	}
 }
 
 // twice reports whether earlier runs have sent an unwatched password twice in vain. The caller holds the lock.
-func (k *Guard) twice(peer string) bool {
+func (g *Guard) twice(peer string) bool {
 	n := 0
-	for _, r := range k.earlier {
-		if k.scope == Domain || r.Peer == peer {
+	for _, r := range g.earlier {
+		if g.scope == Domain || r.Peer == peer {
 			n++
 		}
 	}
@@ -186,22 +186,22 @@ func (k *Guard) twice(peer string) bool {
 }
 
 // adopt copies what another Guard knows about the same password. The caller holds the lock of k.
-func (k *Guard) adopt(from *Guard) {
+func (g *Guard) adopt(from *Guard) {
 	from.mu.Lock()
 	defer from.mu.Unlock()
-	if from.digest != k.digest {
+	if from.digest != g.digest {
 		return
 	}
 	for peer, p := range from.peers {
-		if known := k.peers[peer]; known == nil || p.at.After(known.at) {
+		if known := g.peers[peer]; known == nil || p.at.After(known.at) {
 			adopted := *p
 			adopted.pending = nil
-			k.peers[peer] = &adopted
+			g.peers[peer] = &adopted
 		}
 	}
-	if !k.account.authenticated && k.account.refusals <= from.account.refusals {
-		k.account = from.account
-		k.account.pending = nil
+	if !g.account.authenticated && g.account.refusals <= from.account.refusals {
+		g.account = from.account
+		g.account.pending = nil
 	}
-	k.known = k.known || from.known
+	g.known = g.known || from.known
 }

@@ -8,14 +8,14 @@ import "time"
 // A guest that has not reached its domain yet rejects the right password, and so does each of its SQL Servers. Two such rejections in a row
 // would hold the password back from all peers. So peers that are starting are asked one at a time, and after one rejection they all wait for
 // a minute, unless another peer accepts the password first.
-func (k *Guard) Restarted(peer, before string, away time.Time) {
-	if k == nil || time.Since(away) >= recent {
+func (g *Guard) Restarted(peer, before string, away time.Time) {
+	if g == nil || time.Since(away) >= recent {
 		return
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	p := k.peer(peer)
-	if old := k.peers[before]; old != nil && old != p && p.refused == nil && old.accepted.After(p.accepted) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	p := g.peer(peer)
+	if old := g.peers[before]; old != nil && old != p && p.refused == nil && old.accepted.After(p.accepted) {
 		p.authenticated, p.accepted = old.authenticated, old.accepted
 		old.accepted = time.Time{} // one acceptance allows one second try, not one for each port
 	}

@@ -11,20 +11,20 @@ import (
 )
 
 // bootedGuest has a default and a named instance, which accepted the password before the guest restarted. The named one has a new port.
-func bootedGuest(t *testing.T, k *Guard, d *directory) (login func(peer string) error) {
+func bootedGuest(t *testing.T, g *Guard, d *directory) (login func(peer string) error) {
 	t.Helper()
 	before := map[string]string{"sql01:1433": "sql01:1433", "sql01:50002": "sql01:50001"}
 	for _, peer := range before {
-		if err := probe(t, k, d, peer, "right"); err != nil {
+		if err := probe(t, g, d, peer, "right"); err != nil {
 			t.Fatal(err)
 		}
 	}
 	time.Sleep(10 * time.Minute)
 	away := time.Now()
 	return func(peer string) error {
-		k.Restarted(peer, before[peer], away)
+		g.Restarted(peer, before[peer], away)
 		before[peer] = peer
-		try, err := k.Try(t.Context(), peer, "right")
+		try, err := g.Try(t.Context(), peer, "right")
 		if err != nil {
 			return err
 		}

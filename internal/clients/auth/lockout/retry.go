@@ -36,18 +36,18 @@ func (r *retry) use(now time.Time) func(string) {
 }
 
 // retryOf is the request that applies to a peer. The caller holds the lock.
-func (k *Guard) retryOf(p *peerState) *retry {
-	if k.scope == Domain {
-		return &k.account.retry
+func (g *Guard) retryOf(p *peerState) *retry {
+	if g.scope == Domain {
+		return &g.account.retry
 	}
 	return &p.retry
 }
 
 // retryFrom is from when an operator may ask for a try with a peer. The caller holds the lock.
-func (k *Guard) retryFrom(p *peerState) time.Time {
-	r, last, harmless := k.retryOf(p), p.at, p.spare
-	if k.scope == Domain {
-		last, harmless = k.account.at, k.account.authenticated
+func (g *Guard) retryFrom(p *peerState) time.Time {
+	r, last, harmless := g.retryOf(p), p.at, p.spare
+	if g.scope == Domain {
+		last, harmless = g.account.at, g.account.authenticated
 	}
 	if harmless && time.Since(r.used) >= forgotten {
 		return time.Time{}
@@ -63,22 +63,22 @@ type Hold struct {
 }
 
 // Hold returns where the password is held back. It has no peers if it may be sent to all.
-func (k *Guard) Hold() Hold {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.hold(time.Now())
+func (g *Guard) Hold() Hold {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.hold(time.Now())
 }
 
 // hold is Hold for a caller with the lock.
-func (k *Guard) hold(now time.Time) (h Hold) {
-	for _, peer := range slices.Sorted(maps.Keys(k.peers)) {
-		p := k.peers[peer]
-		_, held := k.blocked(now, peer, k.digest)
+func (g *Guard) hold(now time.Time) (h Hold) {
+	for _, peer := range slices.Sorted(maps.Keys(g.peers)) {
+		p := g.peers[peer]
+		_, held := g.blocked(now, peer, g.digest)
 		if held == nil || p.refused == nil {
 			continue
 		}
-		until, from := held.Until, k.retryFrom(p)
-		if r := k.retryOf(p); r.granted(now) {
+		until, from := held.Until, g.retryFrom(p)
+		if r := g.retryOf(p); r.granted(now) {
 			until, from = now, r.asked.Add(forgotten)
 		}
 		if len(h.Peers) == 0 || until.Before(h.Until) {
@@ -97,13 +97,13 @@ func (k *Guard) hold(now time.Time) (h Hold) {
 
 // Retry lets the next login send a password that is held back: once to each peer that has an account of its own, or once for a domain. It
 // reports false if that could lock the account, or if nothing is held back. accepted is called for each peer that then accepts the password.
-func (k *Guard) Retry(accepted func(peer string)) (allowed bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (g *Guard) Retry(accepted func(peer string)) (allowed bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	now := time.Now()
-	for _, peer := range k.hold(now).Peers {
-		p := k.peers[peer]
-		if r := k.retryOf(p); !r.granted(now) && !k.retryFrom(p).After(now) {
+	for _, peer := range g.hold(now).Peers {
+		p := g.peers[peer]
+		if r := g.retryOf(p); !r.granted(now) && !g.retryFrom(p).After(now) {
 			r.asked, r.accepted, allowed = now, accepted, true
 		}
 	}
@@ -111,12 +111,12 @@ func (k *Guard) Retry(accepted func(peer string)) (allowed bool) {
 }
 
 // Vouch says that a peer has just accepted the same password from another part of the program. That has also reset the account's counter.
-func (k *Guard) Vouch(peer string) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.scope == Domain {
-		k.forgive()
-	} else if p := k.peers[peer]; p != nil && p.refused != nil {
-		delete(k.peers, peer)
+func (g *Guard) Vouch(peer string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.scope == Domain {
+		g.forgive()
+	} else if p := g.peers[peer]; p != nil && p.refused != nil {
+		delete(g.peers, peer)
 	}
 }

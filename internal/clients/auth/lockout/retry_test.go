@@ -17,9 +17,9 @@ type account5 struct {
 }
 
 // login reports whether the password was sent and accepted.
-func (a *account5) login(t *testing.T, k *Guard, peer string) bool {
+func (a *account5) login(t *testing.T, g *Guard, peer string) bool {
 	t.Helper()
-	try, err := k.Try(t.Context(), peer, "ours")
+	try, err := g.Try(t.Context(), peer, "ours")
 	switch {
 	case err != nil:
 		return false

@@ -18,21 +18,21 @@ type integrated struct {
 }
 
 // Negotiate returns the first message. It needs no domain controller.
-func (o *integrated) Negotiate() ([]byte, error) {
-	c, first, err := winlogin.Begin(context.Background(), winlogin.NTLM, o.spn, winlogin.Bound, nil)
+func (i *integrated) Negotiate() ([]byte, error) {
+	c, first, err := winlogin.Begin(context.Background(), winlogin.NTLM, i.spn, winlogin.Bound, nil)
 	if err != nil {
 		return nil, fmt.Errorf("ntlm: first message: %w", err)
 	}
-	o.context = c
+	i.context = c
 	return first, nil
 }
 
 // Authenticate returns the response to the challenge.
-func (o *integrated) Authenticate(challenge, applicationData []byte) ([]byte, error) {
-	if o.context == nil {
+func (i *integrated) Authenticate(challenge, applicationData []byte) ([]byte, error) {
+	if i.context == nil {
 		return nil, errors.New("ntlm: no first message")
 	}
-	b, err := o.context.Next(challenge, applicationData)
+	b, err := i.context.Next(challenge, applicationData)
 	if err != nil {
 		return nil, fmt.Errorf("ntlm: %w", err)
 	}

@@ -59,20 +59,20 @@ func New(m *model.Model, c *config.Config) *Fake {
 }
 
 // Disconnect closes the receiver's connections, as at its end.
-func (w *Fake) Disconnect() {
-	clear(w.identified)
-	clear(w.streams)
-	clear(w.logs.services)
+func (f *Fake) Disconnect() {
+	clear(f.identified)
+	clear(f.streams)
+	clear(f.logs.services)
 }
 
 // Connect opens the connections of a receiver that has been running since the given time.
-func (w *Fake) Connect(since time.Time) {
-	for _, n := range w.Model.Spec.Nodes {
-		w.identified[n] = true
+func (f *Fake) Connect(since time.Time) {
+	for _, n := range f.Model.Spec.Nodes {
+		f.identified[n] = true
 	}
-	for _, v := range w.Model.VMs {
+	for _, v := range f.Model.VMs {
 		for _, s := range v.Servers {
-			w.streams[streamID{v.Name, s.Instance}] = stream{server: s, opened: since}
+			f.streams[streamID{v.Name, s.Instance}] = stream{server: s, opened: since}
 		}
 	}
 }

@@ -105,9 +105,9 @@ func startErrors(v *model.VM, name string, since time.Time) []wmi.Event {
 }
 
 // guestGroups are the groups of the cluster that a guest belongs to. A guest without one does not have the namespace.
-func (w *Fake) guestGroups(v *model.VM, at time.Time, deaf dial.Reason) evidence.Reading[[]wmi.Group] {
-	groups := w.Model.GuestGroups(v.Name)
-	if _, member := w.Controlled[v.Name]; !member && len(groups) == 0 && deaf == dial.Answered {
+func (f *Fake) guestGroups(v *model.VM, at time.Time, deaf dial.Reason) evidence.Reading[[]wmi.Group] {
+	groups := f.Model.GuestGroups(v.Name)
+	if _, member := f.Controlled[v.Name]; !member && len(groups) == 0 && deaf == dial.Answered {
 		return known(groups, at, dial.Namespace)
 	}
 	return known(groups, at, deaf)

@@ -11,14 +11,14 @@ import (
 )
 
 // host is the VM as seen by the given node.
-func (w *Fake) host(a evidence.Query, vm *config.VirtualMachine, at time.Time) evidence.Reading[wmi.VirtualMachine] {
-	v := w.Model.VM(vm.Name)
+func (f *Fake) host(a evidence.Query, vm *config.VirtualMachine, at time.Time) evidence.Reading[wmi.VirtualMachine] {
+	v := f.Model.VM(vm.Name)
 	switch {
 	case a.Owner == "":
 		return evidence.Reading[wmi.VirtualMachine]{At: at, Failure: dial.Other, Detail: "no owner is known yet"}
-	case w.Silent(a.Owner):
+	case f.Silent(a.Owner):
 		return evidence.Reading[wmi.VirtualMachine]{At: at, Failure: dial.TCPTimeout}
-	case w.Model.Host(v) != a.Owner:
+	case f.Model.Host(v) != a.Owner:
 		return evidence.Reading[wmi.VirtualMachine]{At: at, Failure: dial.Other, Detail: "not found"}
 	}
 	h := wmi.VirtualMachine{
@@ -26,11 +26,11 @@ func (w *Fake) host(a evidence.Query, vm *config.VirtualMachine, at time.Time) e
 		OperationalStatus: v.OperationalStatus(), LastStateChange: v.Changed,
 		Processors: model.VMProcessors,
 	}
-	if ran, ok := w.Model.InMemory(v); ok {
+	if ran, ok := f.Model.InMemory(v); ok {
 		h.Uptime, h.MemoryUsage = ran, v.Memory
 	}
 	if v.State == wmi.VMRunning {
-		h.Heartbeat, h.ProcessorLoad = v.Heartbeat, w.Model.ProcessorLoad(v)
+		h.Heartbeat, h.ProcessorLoad = v.Heartbeat, f.Model.ProcessorLoad(v)
 		if v.Starved.On {
 			wants := int32(-10)
 			h.MemoryAvailable = &wants
@@ -40,14 +40,14 @@ func (w *Fake) host(a evidence.Query, vm *config.VirtualMachine, at time.Time) e
 }
 
 // job reads the state of a job on a node.
-func (w *Fake) job(a evidence.Query, at time.Time) evidence.Reading[wmi.Job] {
+func (f *Fake) job(a evidence.Query, at time.Time) evidence.Reading[wmi.Job] {
 	if a.Job == "" {
 		return evidence.Reading[wmi.Job]{}
 	}
-	if w.Silent(a.Via) {
+	if f.Silent(a.Via) {
 		return evidence.Reading[wmi.Job]{At: at, Failure: dial.TCPTimeout}
 	}
-	for _, j := range w.Model.Jobs {
+	for _, j := range f.Model.Jobs {
 		if j.ID == a.Job && j.Node == a.Via {
 			return evidence.Reading[wmi.Job]{At: at, Value: wmi.Job{ID: j.ID, State: j.State, ErrorCode: j.ErrorCode}}
 		}
@@ -56,27 +56,27 @@ func (w *Fake) job(a evidence.Query, at time.Time) evidence.Reading[wmi.Job] {
 }
 
 // monitoring reads whether the cluster monitors the guests' heartbeats.
-func (w *Fake) monitoring(a evidence.Query, at time.Time) evidence.Reading[wmi.HeartbeatMonitoring] {
+func (f *Fake) monitoring(a evidence.Query, at time.Time) evidence.Reading[wmi.HeartbeatMonitoring] {
 	switch {
 	case a.Owner == "":
 		return evidence.Reading[wmi.HeartbeatMonitoring]{At: at, Failure: dial.Other, Detail: "no owner is known yet"}
-	case w.outside(a.Owner) != dial.Answered:
-		return known(wmi.HeartbeatMonitoring{}, at, w.outside(a.Owner))
+	case f.outside(a.Owner) != dial.Answered:
+		return known(wmi.HeartbeatMonitoring{}, at, f.outside(a.Owner))
 	}
 	return evidence.Reading[wmi.HeartbeatMonitoring]{
 		At:    at,
-		Value: wmi.HeartbeatMonitoring{On: w.Model.Spec.CheckHeartbeat, Within: model.IsAlive + model.Deadlock},
+		Value: wmi.HeartbeatMonitoring{On: f.Model.Spec.CheckHeartbeat, Within: model.IsAlive + model.Deadlock},
 	}
 }
 
 // activity reads what the owner is doing with the VM.
-func (w *Fake) activity(a evidence.Query, vm string, at time.Time) evidence.Reading[wmi.Activity] {
-	v := w.Model.VM(vm)
+func (f *Fake) activity(a evidence.Query, vm string, at time.Time) evidence.Reading[wmi.Activity] {
+	v := f.Model.VM(vm)
 	switch {
 	case a.Owner == "" || a.VMID == "":
 		return evidence.Reading[wmi.Activity]{At: at, Failure: dial.Other, Detail: "no owner or no id is known yet"}
-	case w.outside(a.Owner) != dial.Answered: // the cluster reports the backups of volumes
-		return known(wmi.Activity{}, at, w.outside(a.Owner))
+	case f.outside(a.Owner) != dial.Answered: // the cluster reports the backups of volumes
+		return known(wmi.Activity{}, at, f.outside(a.Owner))
 	}
 	r := evidence.Reading[wmi.Activity]{At: at}
 	if v.Owner == a.Owner {
@@ -86,54 +86,54 @@ func (w *Fake) activity(a evidence.Query, vm string, at time.Time) evidence.Read
 		if v.At.Migration {
 			r.Value.Jobs = append(r.Value.Jobs, "Msvm_MigrationJob")
 		}
-		if _, moves := w.Model.Migrated(v); moves {
+		if _, moves := f.Model.Migrated(v); moves {
 			r.Value.Jobs = append(r.Value.Jobs, "Msvm_MigrationJob")
 		}
 		if v.At.Replica != 0 {
 			r.Value.Replica = []uint16{v.At.Replica}
 		}
 	}
-	if w.Model.VolumeBackup {
+	if f.Model.VolumeBackup {
 		r.Value.Backups = []string{"Volume1"}
 	}
 	return r
 }
 
 // disks are the owner's counters of the VM's disk.
-func (w *Fake) disks(a evidence.Query) evidence.Reading[wmi.DiskIO] {
-	v := w.Model.VM(a.VM.Name)
+func (f *Fake) disks(a evidence.Query) evidence.Reading[wmi.DiskIO] {
+	v := f.Model.VM(a.VM.Name)
 	switch {
 	case a.Owner == "" || a.VMID == "":
-		return evidence.Reading[wmi.DiskIO]{At: w.Model.Now(), Failure: dial.Other, Detail: "no owner or no id is known yet"}
-	case w.Silent(a.Owner):
-		return evidence.Reading[wmi.DiskIO]{At: w.Model.Now(), Failure: dial.TCPTimeout}
-	case w.Model.Host(v) != a.Owner || v.State != wmi.VMRunning:
-		return evidence.Reading[wmi.DiskIO]{At: w.Model.Now(), Failure: dial.Other, Detail: "not found"}
+		return evidence.Reading[wmi.DiskIO]{At: f.Model.Now(), Failure: dial.Other, Detail: "no owner or no id is known yet"}
+	case f.Silent(a.Owner):
+		return evidence.Reading[wmi.DiskIO]{At: f.Model.Now(), Failure: dial.TCPTimeout}
+	case f.Model.Host(v) != a.Owner || v.State != wmi.VMRunning:
+		return evidence.Reading[wmi.DiskIO]{At: f.Model.Now(), Failure: dial.Other, Detail: "not found"}
 	}
-	n := w.Model.DiskCount(v)
+	n := f.Model.DiskCount(v)
 	return evidence.Reading[wmi.DiskIO]{
-		At:    w.Model.Now(),
+		At:    f.Model.Now(),
 		Value: wmi.DiskIO{Host: a.Owner, Disks: map[string]wmi.DiskCount{v.Name + ".vhdx": {Reads: n, Writes: n}}},
 	}
 }
 
 // loads reads how busy nodes are.
-func (w *Fake) loads(nodes []string, v *model.VM, at time.Time) map[string]evidence.Reading[evidence.Load] {
+func (f *Fake) loads(nodes []string, v *model.VM, at time.Time) map[string]evidence.Reading[evidence.Load] {
 	loads := map[string]evidence.Reading[evidence.Load]{}
-	for _, n := range w.queriesOf(nodes) {
+	for _, n := range f.queriesOf(nodes) {
 		if n == "" {
 			continue
 		}
 		why := dial.Answered
-		if w.Silent(n) {
+		if f.Silent(n) {
 			why = dial.TCPTimeout
 		}
-		l := evidence.Load{Busy: w.Model.Used(n), Over: 20 * time.Second, Processors: model.HostProcessors, Pressure: 0.6}
-		if w.Model.Node(n).Starved.On {
+		l := evidence.Load{Busy: f.Model.Used(n), Over: 20 * time.Second, Processors: model.HostProcessors, Pressure: 0.6}
+		if f.Model.Node(n).Starved.On {
 			l.Pressure = 1.3
 		}
-		if w.Model.Host(v) == n && v.State == wmi.VMRunning {
-			l.VM = new(w.Model.Uses(v))
+		if f.Model.Host(v) == n && v.State == wmi.VMRunning {
+			l.VM = new(f.Model.Uses(v))
 		}
 		loads[n] = known(l, at, why)
 	}

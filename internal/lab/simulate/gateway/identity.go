@@ -12,18 +12,18 @@ import (
 )
 
 // Identity verifies the names of a VM.
-func (w *Fake) Identity(id evidence.VM) evidence.Identity {
-	vm := w.Config.Cluster(id.Cluster).VirtualMachine(id.Name)
-	v, guest := w.Model.VM(id.Name), w.Leads(id.Name)
-	p := evidence.Identity{VM: id, At: w.Model.Now(), Baseline: map[string]evidence.Baseline{}}
+func (f *Fake) Identity(id evidence.VM) evidence.Identity {
+	vm := f.Config.Cluster(id.Cluster).VirtualMachine(id.Name)
+	v, guest := f.Model.VM(id.Name), f.Leads(id.Name)
+	p := evidence.Identity{VM: id, At: f.Model.Now(), Baseline: map[string]evidence.Baseline{}}
 	missing := func(format string, args ...any) { p.Missing = append(p.Missing, fmt.Sprintf(format, args...)) }
-	p.Binding = evidence.Binding{At: w.Model.Now(), Group: vm.GroupName(), ServerNames: map[string]string{}, Names: evidence.NamesOf(vm)}
-	if !w.anyNode() || w.Silent(v.Owner) || v.GroupState == wmi.GroupPending {
+	p.Binding = evidence.Binding{At: f.Model.Now(), Group: vm.GroupName(), ServerNames: map[string]string{}, Names: evidence.NamesOf(vm)}
+	if !f.anyNode() || f.Silent(v.Owner) || v.GroupState == wmi.GroupPending {
 		missing("no node reports the VM")
 	} else {
 		p.Binding.VMID, p.Binding.BIOSGUID = v.ID, v.BIOSGUID
 	}
-	if why := w.Deaf(id.Name); why != dial.Answered {
+	if why := f.Deaf(id.Name); why != dial.Answered {
 		missing("the guest does not identify itself: %s", why)
 	} else {
 		p.Binding.ComputerName, p.Binding.ProductUUID = guest.Name, guest.ProductUUID
@@ -32,19 +32,19 @@ func (w *Fake) Identity(id evidence.VM) evidence.Identity {
 		missing("the guest is another VM")
 	}
 	for _, q := range vm.SQLServers {
-		l := w.login(id.Name, q.Instance, true, time.Minute, w.Model.Now())
+		l := f.login(id.Name, q.Instance, true, time.Minute, f.Model.Now())
 		s := guest.Service(q.ServiceName())
-		if !l.Known() || !l.Value.Up || w.Deaf(id.Name) != dial.Answered || s == nil || s.State != wmi.ServiceRunning {
+		if !l.Known() || !l.Value.Up || f.Deaf(id.Name) != dial.Answered || s == nil || s.State != wmi.ServiceRunning {
 			missing("SQL Server %s is not healthy", q.Instance)
 			continue
 		}
-		base := w.baseline(guest, s)
+		base := f.baseline(guest, s)
 		base.Databases, base.StartTime, base.Clustered, base.Hadr = l.Value.Databases, l.Value.StartTime, l.Value.Clustered, l.Value.Hadr
 		if l.Value.Hadr {
 			base.Groups = []evidence.AvailabilityGroup{}
 		}
-		for _, g := range w.Model.GroupsOf(v.Name, q.Instance) {
-			base.Groups = append(base.Groups, w.replica(g, v.Name+"/"+q.Instance))
+		for _, g := range f.Model.GroupsOf(v.Name, q.Instance) {
+			base.Groups = append(base.Groups, f.replica(g, v.Name+"/"+q.Instance))
 		}
 		p.Baseline[q.Instance] = base
 		p.Binding.ServerNames[q.Instance] = l.Value.ServerName
@@ -52,15 +52,15 @@ func (w *Fake) Identity(id evidence.VM) evidence.Identity {
 			missing("SQL Server at %s runs on another VM", q.Instance)
 		}
 	}
-	p.Services = w.serviceBaselines(vm, guest)
+	p.Services = f.serviceBaselines(vm, guest)
 	return p
 }
 
 // replica is an availability group as one of its replicas reports it.
-func (w *Fake) replica(g *model.Availability, self string) evidence.AvailabilityGroup {
+func (f *Fake) replica(g *model.Availability, self string) evidence.AvailabilityGroup {
 	role, health := evidence.ReplicaSecondary, 2
 	switch fault := g.Faults[self]; {
-	case g.State == wmi.GroupOffline || !w.Model.Serves(g.Primary):
+	case g.State == wmi.GroupOffline || !f.Model.Serves(g.Primary):
 		role, health = evidence.ReplicaResolving, 0
 	case self == g.Primary:
 		role = evidence.ReplicaPrimary
@@ -73,8 +73,8 @@ func (w *Fake) replica(g *model.Availability, self string) evidence.Availability
 }
 
 // baseline is the process of a running service, and the services that depend on it.
-func (w *Fake) baseline(guest *model.VM, s *model.Service) evidence.Baseline {
-	base := evidence.Baseline{At: w.Model.Now(), PID: s.PID, Created: s.Created, Depending: []string{}}
+func (f *Fake) baseline(guest *model.VM, s *model.Service) evidence.Baseline {
+	base := evidence.Baseline{At: f.Model.Now(), PID: s.PID, Created: s.Created, Depending: []string{}}
 	for _, d := range guest.Dependents(s.Name) {
 		base.Depending = append(base.Depending, d.Name)
 		if d.State == wmi.ServiceRunning {
@@ -87,9 +87,9 @@ func (w *Fake) baseline(guest *model.VM, s *model.Service) evidence.Baseline {
 	return base
 }
 
-func (w *Fake) anyNode() bool {
-	for _, n := range w.Model.Spec.Nodes {
-		if !w.Silent(n) {
+func (f *Fake) anyNode() bool {
+	for _, n := range f.Model.Spec.Nodes {
+		if !f.Silent(n) {
 			return true
 		}
 	}

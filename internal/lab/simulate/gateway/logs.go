@@ -69,59 +69,59 @@ func searched[T any](value T, at time.Time, takes time.Duration) evidence.Readin
 }
 
 // SlowDownLogs lets each search of a guest's logs take a time, during the next d.
-func (w *Fake) SlowDownLogs(vm string, takes, d time.Duration) {
-	if w.logs.takes == nil {
-		w.logs = slowLogs{takes: map[string]time.Duration{}, services: map[*model.Service]*serviceLogs{}}
+func (f *Fake) SlowDownLogs(vm string, takes, d time.Duration) {
+	if f.logs.takes == nil {
+		f.logs = slowLogs{takes: map[string]time.Duration{}, services: map[*model.Service]*serviceLogs{}}
 	}
-	w.logs.takes[vm] = takes
-	w.StartOutage(SlowLog, vm, d)
-	v := w.Model.VM(vm)
+	f.logs.takes[vm] = takes
+	f.StartOutage(SlowLog, vm, d)
+	v := f.Model.VM(vm)
 	for _, s := range v.Services {
-		delete(w.logs.services, s)
-		w.saw(v, s) // as a readiness check does
+		delete(f.logs.services, s)
+		f.saw(v, s) // as a readiness check does
 	}
 }
 
 // saw takes a reading of a service, and forgets what was searched before its state changed.
-func (w *Fake) saw(v *model.VM, s *model.Service) *serviceLogs {
-	l, state := w.logs.services[s], serviceOf(v, s)
+func (f *Fake) saw(v *model.VM, s *model.Service) *serviceLogs {
+	l, state := f.logs.services[s], serviceOf(v, s)
 	switch {
 	case l == nil:
 		l = &serviceLogs{state: state}
-		w.logs.services[s] = l
+		f.logs.services[s] = l
 	case state.State != l.state.State, state.ProcessID != l.state.ProcessID, state.ExitCode != l.state.ExitCode:
 		*l = serviceLogs{state: state, ran: l.ran}
 	}
 	if s.State == wmi.ServiceRunning {
-		l.ran = w.Model.Now()
+		l.ran = f.Model.Now()
 	}
 	return l
 }
 
 // searchTakes is how long a query waits for the reason of a failed start. That search does not run in the background.
-func (w *Fake) searchTakes(a evidence.Query) time.Duration {
-	vm := w.Leads(a.VM.Name).Name
-	if !w.Is(SlowLog, vm) || !slices.Contains(a.Fields, evidence.FieldStartErrors) {
+func (f *Fake) searchTakes(a evidence.Query) time.Duration {
+	vm := f.Leads(a.VM.Name).Name
+	if !f.Is(SlowLog, vm) || !slices.Contains(a.Fields, evidence.FieldStartErrors) {
 		return 0
 	}
-	return min(w.logs.takes[vm], wmi.SearchTimeout, a.LimitOf(evidence.FromGuest))
+	return min(f.logs.takes[vm], wmi.SearchTimeout, a.LimitOf(evidence.FromGuest))
 }
 
 // delayLogs replaces the logs of a snapshot with what a guest with slow logs has answered so far.
-func (w *Fake) delayLogs(a evidence.Query, r *evidence.Snapshot, service string) {
-	v, now := w.Leads(a.VM.Name), w.Model.Now()
-	if !w.Is(SlowLog, v.Name) || w.Deaf(a.VM.Name) != dial.Answered {
+func (f *Fake) delayLogs(a evidence.Query, r *evidence.Snapshot, service string) {
+	v, now := f.Leads(a.VM.Name), f.Model.Now()
+	if !f.Is(SlowLog, v.Name) || f.Deaf(a.VM.Name) != dial.Answered {
 		return
 	}
-	takes := w.logs.takes[v.Name]
-	if r.StartErrors.Known() && takes > w.searchTakes(a) {
+	takes := f.logs.takes[v.Name]
+	if r.StartErrors.Known() && takes > f.searchTakes(a) {
 		r.StartErrors = evidence.Reading[[]wmi.Event]{At: r.StartErrors.At, Failure: dial.QueryTimeout}
 	}
 	s := v.Service(service)
 	if s == nil || r.Service.At.IsZero() && r.Events.At.IsZero() {
 		return
 	}
-	l := w.saw(v, s)
+	l := f.saw(v, s)
 	if r.Events.Known() {
 		all := l.events.get(searched(serviceEvents{r.Events.Value, r.DependentEvents}, now, takes), now)
 		r.Events = evidence.Reading[[]wmi.Event]{Value: all.Value.own, At: all.At, Took: all.Took, Failure: all.Failure, Detail: all.Detail}

@@ -43,42 +43,42 @@ type outage struct {
 }
 
 // StartOutage starts an outage that ends after d.
-func (w *Fake) StartOutage(k Outage, name string, d time.Duration) {
-	now := w.Model.Now()
-	w.outages = slices.DeleteFunc(w.outages, func(o outage) bool { return o.kind == k && o.name == name || !now.Before(o.until) })
-	w.outages = append(w.outages, outage{k, name, now.Add(d)})
+func (f *Fake) StartOutage(k Outage, name string, d time.Duration) {
+	now := f.Model.Now()
+	f.outages = slices.DeleteFunc(f.outages, func(o outage) bool { return o.kind == k && o.name == name || !now.Before(o.until) })
+	f.outages = append(f.outages, outage{k, name, now.Add(d)})
 }
 
 // End ends all outages.
-func (w *Fake) End() { w.outages = nil }
+func (f *Fake) End() { f.outages = nil }
 
 // Disturbed reports whether any outage is active.
-func (w *Fake) Disturbed() bool {
-	return slices.ContainsFunc(w.outages, func(o outage) bool { return w.Model.Now().Before(o.until) })
+func (f *Fake) Disturbed() bool {
+	return slices.ContainsFunc(f.outages, func(o outage) bool { return f.Model.Now().Before(o.until) })
 }
 
 // Is reports whether an outage is active.
-func (w *Fake) Is(k Outage, name string) bool {
-	for n := range w.outages {
-		if o := &w.outages[n]; o.kind == k && o.name == name {
-			return w.Model.Now().Before(o.until)
+func (f *Fake) Is(k Outage, name string) bool {
+	for n := range f.outages {
+		if o := &f.outages[n]; o.kind == k && o.name == name {
+			return f.Model.Now().Before(o.until)
 		}
 	}
 	return false
 }
 
 // SwapAddresses lets the addresses of a VM lead to another one for d.
-func (w *Fake) SwapAddresses(vm, to string, d time.Duration) {
-	w.swapped[vm] = to
-	w.StartOutage(Swap, vm, d)
+func (f *Fake) SwapAddresses(vm, to string, d time.Duration) {
+	f.swapped[vm] = to
+	f.StartOutage(Swap, vm, d)
 }
 
 // Leads is the VM that answers at another VM's addresses.
-func (w *Fake) Leads(vm string) *model.VM {
-	if w.Is(Swap, vm) {
-		return w.Model.VM(w.swapped[vm])
+func (f *Fake) Leads(vm string) *model.VM {
+	if f.Is(Swap, vm) {
+		return f.Model.VM(f.swapped[vm])
 	}
-	return w.Model.VM(vm)
+	return f.Model.VM(vm)
 }
 
 // Manner is how a guest's network answers a client.
@@ -92,9 +92,9 @@ const (
 )
 
 // Manner is how the network of a guest answers.
-func (w *Fake) Manner(v *model.VM) Manner {
+func (f *Fake) Manner(v *model.VM) Manner {
 	switch {
-	case !w.Model.Reachable(v):
+	case !f.Model.Reachable(v):
 		return Unanswered
 	case v.Guest == model.GuestHung:
 		return Hangs
@@ -103,20 +103,20 @@ func (w *Fake) Manner(v *model.VM) Manner {
 }
 
 // Silent reports whether a node does not answer the receiver.
-func (w *Fake) Silent(node string) bool {
-	n := w.Model.Node(node)
-	return w.Is(Cut, "") || w.Is(BlindNode, node) || !n.Powered || n.Deaf || n.Hung || n.Expired
+func (f *Fake) Silent(node string) bool {
+	n := f.Model.Node(node)
+	return f.Is(Cut, "") || f.Is(BlindNode, node) || !n.Powered || n.Deaf || n.Hung || n.Expired
 }
 
 // Deaf is the reason why the guest at a VM's address does not answer the receiver's WinRM; Answered if it does.
-func (w *Fake) Deaf(vm string) dial.Reason {
-	if w.Is(Cut, "") || w.Is(BlindGuest, vm) {
+func (f *Fake) Deaf(vm string) dial.Reason {
+	if f.Is(Cut, "") || f.Is(BlindGuest, vm) {
 		return dial.TCPTimeout
 	}
-	if w.Leads(vm).Expired {
+	if f.Leads(vm).Expired {
 		return dial.TLS
 	}
-	switch w.Manner(w.Leads(vm)) {
+	switch f.Manner(f.Leads(vm)) {
 	case Unanswered:
 		return dial.TCPTimeout
 	case Hangs:
@@ -127,25 +127,25 @@ func (w *Fake) Deaf(vm string) dial.Reason {
 }
 
 // Refusal is the reason why a login to an instance fails; Answered if it succeeds.
-func (w *Fake) Refusal(vm, instance string) dial.Reason {
-	v := w.Leads(vm)
-	switch m := w.Manner(v); {
-	case w.Is(Cut, ""), m == Unanswered:
+func (f *Fake) Refusal(vm, instance string) dial.Reason {
+	v := f.Leads(vm)
+	switch m := f.Manner(v); {
+	case f.Is(Cut, ""), m == Unanswered:
 		return dial.TCPTimeout
 	case m == Hangs:
 		return dial.TLSTimeout
 	}
 	switch s := v.Server(instance); {
-	case w.Stalled(vm) && w.Is(RelayRefuses, vm):
+	case f.Stalled(vm) && f.Is(RelayRefuses, vm):
 		return dial.Refused
-	case w.Stalled(vm):
+	case f.Stalled(vm):
 		return dial.LoginTimeout
-	case s != nil && w.Queued(s) > 0:
+	case s != nil && f.Queued(s) > 0:
 		return dial.Refused
-	case s != nil && (s.Hung || w.Full(s)):
+	case s != nil && (s.Hung || f.Full(s)):
 		return dial.LoginTimeout
 	case s != nil && s.Up:
-	case w.Model.Spec.Stealth:
+	case f.Model.Spec.Stealth:
 		return dial.TCPTimeout
 	default:
 		return dial.Refused // nothing listens on that port
@@ -154,10 +154,10 @@ func (w *Fake) Refusal(vm, instance string) dial.Reason {
 }
 
 // Connects reports whether an instance accepts a TCP connection.
-func (w *Fake) Connects(vm *config.VirtualMachine) dial.Reason {
+func (f *Fake) Connects(vm *config.VirtualMachine) dial.Reason {
 	why := dial.Other
 	for _, q := range vm.SQLServers {
-		switch why = w.Refusal(vm.Name, q.Instance); why {
+		switch why = f.Refusal(vm.Name, q.Instance); why {
 		case dial.Answered, dial.LoginTimeout, dial.TLSTimeout: // accepted
 			return dial.Answered
 		default:

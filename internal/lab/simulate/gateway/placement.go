@@ -12,22 +12,22 @@ import (
 )
 
 // placement reads from the nodes where a VM may run.
-func (w *Fake) placement(a evidence.Query, vm *config.VirtualMachine, at time.Time) evidence.Reading[evidence.Placement] {
-	nodes := w.Model.Spec.Nodes
-	first := slices.IndexFunc(nodes, func(n string) bool { return w.outside(n) == dial.Answered })
+func (f *Fake) placement(a evidence.Query, vm *config.VirtualMachine, at time.Time) evidence.Reading[evidence.Placement] {
+	nodes := f.Model.Spec.Nodes
+	first := slices.IndexFunc(nodes, func(n string) bool { return f.outside(n) == dial.Answered })
 	if first < 0 {
-		return known(evidence.Placement{}, at, w.outside(nodes[0]))
+		return known(evidence.Placement{}, at, f.outside(nodes[0]))
 	}
-	v, by := w.Model.VM(vm.Name), nodes[first]
+	v, by := f.Model.VM(vm.Name), nodes[first]
 	p := evidence.Placement{
 		Placement: wmi.Placement{
 			By: by, Group: v.Group, FunctionalLevel: ClusterLevel, PreferredOwners: v.Preferred, AntiAffinity: v.Apart,
-			AutoFailback: w.Model.Spec.FailbackType(),
+			AutoFailback: f.Model.Spec.FailbackType(),
 		},
 		Hosts: map[string]evidence.Reading[evidence.Capacity]{},
 	}
-	for _, n := range w.Model.Nodes {
-		node := wmi.PlacementNode{Name: n.Name, State: w.NodeState(by, n), Status: w.NodeStatus(n), Version: n.Version}
+	for _, n := range f.Model.Nodes {
+		node := wmi.PlacementNode{Name: n.Name, State: f.NodeState(by, n), Status: f.NodeStatus(n), Version: n.Version}
 		if n.Site != "" {
 			node.FaultDomain = []string{"Site:" + n.Site, "Rack:"}
 		}
@@ -36,29 +36,29 @@ func (w *Fake) placement(a evidence.Query, vm *config.VirtualMachine, at time.Ti
 			p.PossibleOwners = append(p.PossibleOwners, n.Name)
 		}
 		p.Hosts[n.Name] = known(evidence.Capacity{
-			MemoryFree: w.Model.Unused(n.Name), MemoryTotal: model.HostCapacity,
-			Volumes: []wmi.SharedVolume{{Name: `C:\ClusterStorage\Volume1`, Fault: w.Model.VolumeAt(n.Name)}},
-			Uplinks: w.uplinks(n.Name),
-		}, at, w.outside(n.Name))
+			MemoryFree: f.Model.Unused(n.Name), MemoryTotal: model.HostCapacity,
+			Volumes: []wmi.SharedVolume{{Name: `C:\ClusterStorage\Volume1`, Fault: f.Model.VolumeAt(n.Name)}},
+			Uplinks: f.uplinks(n.Name),
+		}, at, f.outside(n.Name))
 	}
-	for _, o := range w.Model.VMs {
+	for _, o := range f.Model.VMs {
 		if o != v && Apart(v, o) {
 			p.Apart = append(p.Apart, wmi.PlacedGroup{Name: o.Group, Owner: o.Owner})
 		}
 	}
 	why := dial.Answered
-	if a.Owner == "" || a.VMID == "" || w.Model.Host(v) != a.Owner {
+	if a.Owner == "" || a.VMID == "" || f.Model.Host(v) != a.Owner {
 		why = dial.Other
-	} else if w.Silent(a.Owner) {
+	} else if f.Silent(a.Owner) {
 		why = dial.TCPTimeout
 	}
-	p.Memory, p.Monitored = known(v.Memory, at, why), known(w.Model.Spec.ProtectedNetwork, at, why)
+	p.Memory, p.Monitored = known(v.Memory, at, why), known(f.Model.Spec.ProtectedNetwork, at, why)
 	return evidence.Reading[evidence.Placement]{At: at, Value: p}
 }
 
 // uplinks are a node's network adapters; the VMs use the second one.
-func (w *Fake) uplinks(node string) []wmi.Uplink {
-	n := w.Model.Node(node)
+func (f *Fake) uplinks(node string) []wmi.Uplink {
+	n := f.Model.Node(node)
 	if n == nil {
 		return nil
 	}

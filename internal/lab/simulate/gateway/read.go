@@ -11,14 +11,14 @@ import (
 )
 
 // Latency is how long a snapshot takes: as long as the slowest reading, up to its timeout. Without an outage, it is the given time.
-func (w *Fake) Latency(a evidence.Query, took time.Duration) time.Duration {
-	took = max(w.latency(a, took), w.searchTakes(a))
-	if a.Instance == evidence.NoInstance || !slices.Contains(a.Fields, evidence.FieldLogin) || w.other(a) != nil {
+func (f *Fake) Latency(a evidence.Query, took time.Duration) time.Duration {
+	took = max(f.latency(a, took), f.searchTakes(a))
+	if a.Instance == evidence.NoInstance || !slices.Contains(a.Fields, evidence.FieldLogin) || f.other(a) != nil {
 		return took
 	}
-	switch w.Refusal(a.VM.Name, a.Instance) { // the other answers are quick, or the port accepts no connection
+	switch f.Refusal(a.VM.Name, a.Instance) { // the other answers are quick, or the port accepts no connection
 	case dial.Answered:
-		return max(took, min(w.loginTakes(a.VM.Name, slices.Contains(a.Fields, evidence.FieldDatabases)), a.LoginLimit()))
+		return max(took, min(f.loginTakes(a.VM.Name, slices.Contains(a.Fields, evidence.FieldDatabases)), a.LoginLimit()))
 	case dial.LoginTimeout, dial.TLSTimeout:
 		return max(took, a.LoginLimit())
 	}
@@ -26,8 +26,8 @@ func (w *Fake) Latency(a evidence.Query, took time.Duration) time.Duration {
 }
 
 // latency is Latency without the logins that may take longer than the rest.
-func (w *Fake) latency(a evidence.Query, took time.Duration) time.Duration {
-	if w.Is(Slow, "") {
+func (f *Fake) latency(a evidence.Query, took time.Duration) time.Duration {
+	if f.Is(Slow, "") {
 		took = a.Timeout * 9 / 10
 	}
 	var longest time.Duration // of what does not answer
@@ -35,42 +35,42 @@ func (w *Fake) latency(a evidence.Query, took time.Duration) time.Duration {
 		late := false
 		switch p {
 		case evidence.FieldAlert:
-			late = w.Is(AMDown, "") || w.Is(Cut, "")
+			late = f.Is(AMDown, "") || f.Is(Cut, "")
 		case evidence.FieldLogin, evidence.FieldDatabases, evidence.FieldDiagnostics:
-			if c := w.other(a); c != nil {
-				late = p == evidence.FieldLogin && w.checkWaits(a.VM.Name, c)
+			if c := f.other(a); c != nil {
+				late = p == evidence.FieldLogin && f.checkWaits(a.VM.Name, c)
 			} else if a.Instance != evidence.NoInstance {
-				why := w.Refusal(a.VM.Name, a.Instance)
+				why := f.Refusal(a.VM.Name, a.Instance)
 				late = why != dial.Answered && why != dial.Refused
-				if why == dial.TCPTimeout && p != evidence.FieldDiagnostics && w.Deaf(a.VM.Name) == dial.Answered {
+				if why == dial.TCPTimeout && p != evidence.FieldDiagnostics && f.Deaf(a.VM.Name) == dial.Answered {
 					late, took = false, max(took, sqlserver.SilentAfter) // a firewall hides the closed port, and the guest is asked
 				}
 			}
 		case evidence.FieldService, evidence.FieldDependents, evidence.FieldProcess, evidence.FieldEvents, evidence.FieldGuest,
 			evidence.FieldDumps, evidence.FieldSetup, evidence.FieldStartErrors, evidence.FieldRecovery, evidence.FieldGuestGroups,
 			evidence.FieldStopEvents, evidence.FieldRequired, evidence.FieldWitness:
-			late = w.Deaf(a.VM.Name) != dial.Answered
+			late = f.Deaf(a.VM.Name) != dial.Answered
 		case evidence.FieldSiblings:
-			for _, q := range w.Config.Cluster(a.VM.Cluster).VirtualMachine(a.VM.Name).SQLServers {
-				why := w.Refusal(a.VM.Name, q.Instance)
+			for _, q := range f.Config.Cluster(a.VM.Cluster).VirtualMachine(a.VM.Name).SQLServers {
+				why := f.Refusal(a.VM.Name, q.Instance)
 				late = late || q.Instance != a.Instance && why != dial.Answered && why != dial.Refused
 			}
 		case evidence.FieldHost, evidence.FieldActivity, evidence.FieldUplinks, evidence.FieldMonitoring, evidence.FieldMigrated:
-			late = a.Owner != "" && w.Silent(a.Owner)
+			late = a.Owner != "" && f.Silent(a.Owner)
 		case evidence.FieldViews:
-			for _, n := range w.queriesOf(a.Nodes) {
-				late = late || w.Silent(n)
+			for _, n := range f.queriesOf(a.Nodes) {
+				late = late || f.Silent(n)
 			}
 		case evidence.FieldPlacement:
-			for _, n := range w.Model.Spec.Nodes {
-				late = late || w.Silent(n)
+			for _, n := range f.Model.Spec.Nodes {
+				late = late || f.Silent(n)
 			}
 		case evidence.FieldLoads:
-			for _, n := range w.queriesOf(a.Loads) {
-				late = late || n != "" && w.Silent(n)
+			for _, n := range f.queriesOf(a.Loads) {
+				late = late || n != "" && f.Silent(n)
 			}
 		case evidence.FieldStormCheck:
-			late = w.Is(Controls, "") || w.Is(Cut, "")
+			late = f.Is(Controls, "") || f.Is(Cut, "")
 		}
 		if late {
 			longest = max(longest, a.LimitOf(p.Source()))
@@ -79,19 +79,19 @@ func (w *Fake) latency(a evidence.Query, took time.Duration) time.Duration {
 	return max(longest, min(took, a.Timeout))
 }
 
-func (w *Fake) queriesOf(nodes []string) []string {
+func (f *Fake) queriesOf(nodes []string) []string {
 	if len(nodes) == 0 {
-		return w.Model.Spec.Nodes
+		return f.Model.Spec.Nodes
 	}
 	return nodes
 }
 
 // Read returns the readings that internal/gateway would make at a given time.
-func (w *Fake) Read(a evidence.Query, at time.Time) evidence.Snapshot {
-	r := evidence.Snapshot{Started: at, Finished: w.Model.Now()}
-	vm := w.Config.Cluster(a.VM.Cluster).VirtualMachine(a.VM.Name)
-	v, deaf := w.Leads(a.VM.Name), w.Deaf(a.VM.Name)
-	name, other := "", w.other(a)
+func (f *Fake) Read(a evidence.Query, at time.Time) evidence.Snapshot {
+	r := evidence.Snapshot{Started: at, Finished: f.Model.Now()}
+	vm := f.Config.Cluster(a.VM.Cluster).VirtualMachine(a.VM.Name)
+	v, deaf := f.Leads(a.VM.Name), f.Deaf(a.VM.Name)
+	name, other := "", f.other(a)
 	if other != nil {
 		name = other.Name
 	} else if a.Instance != evidence.NoInstance {
@@ -104,50 +104,50 @@ func (w *Fake) Read(a evidence.Query, at time.Time) evidence.Snapshot {
 	for _, p := range a.Fields {
 		switch p {
 		case evidence.FieldAlert:
-			r.Alert = w.Alert(a.AlertLabels, at)
+			r.Alert = f.Alert(a.AlertLabels, at)
 		case evidence.FieldRights:
-			r.Rights = w.rights(a, at)
+			r.Rights = f.rights(a, at)
 		case evidence.FieldGuest:
 			r.Guest = known(wmi.GuestIdentity{ComputerName: v.Name, ProductUUID: v.ProductUUID, LastBoot: v.Booted}, at, deaf)
 		case evidence.FieldHost:
-			r.Host = w.host(a, vm, at)
+			r.Host = f.host(a, vm, at)
 		case evidence.FieldViews:
-			r.Views = w.Views(w.queriesOf(a.Nodes), vm.GroupName(), at)
+			r.Views = f.Views(f.queriesOf(a.Nodes), vm.GroupName(), at)
 		case evidence.FieldUplinks:
 			why := dial.Answered
 			if a.Owner == "" {
 				why = dial.Other
-			} else if w.Silent(a.Owner) {
+			} else if f.Silent(a.Owner) {
 				why = dial.TCPTimeout
 			}
-			r.Uplinks = known(w.uplinks(a.Owner), at, why)
+			r.Uplinks = known(f.uplinks(a.Owner), at, why)
 		case evidence.FieldSelf:
-			r.Self = evidence.Reading[evidence.Self]{Value: w.Self[vm.Name], At: at}
+			r.Self = evidence.Reading[evidence.Self]{Value: f.Self[vm.Name], At: at}
 		case evidence.FieldMonitoring:
-			r.Monitoring = w.monitoring(a, at)
+			r.Monitoring = f.monitoring(a, at)
 		case evidence.FieldJob:
-			r.Job = w.job(a, at)
+			r.Job = f.job(a, at)
 		case evidence.FieldMigrated:
-			percent, moves := w.Model.Migrated(w.Model.VM(vm.Name))
+			percent, moves := f.Model.Migrated(f.Model.VM(vm.Name))
 			why := dial.Answered
-			if a.Owner != "" && w.Silent(a.Owner) {
+			if a.Owner != "" && f.Silent(a.Owner) {
 				why = dial.TCPTimeout
 			} else if !moves {
 				why = dial.Other
 			}
 			r.Migrated = known(percent, at, why)
 		case evidence.FieldLoads:
-			r.Loads = w.loads(a.Loads, w.Model.VM(vm.Name), at)
+			r.Loads = f.loads(a.Loads, f.Model.VM(vm.Name), at)
 		case evidence.FieldPlacement:
-			r.Placement = w.placement(a, vm, at)
+			r.Placement = f.placement(a, vm, at)
 		case evidence.FieldStormCheck:
-			r.StormCheck = evidence.Reading[evidence.StormCheck]{At: at, Value: w.stormCheck(a.VM)}
+			r.StormCheck = evidence.Reading[evidence.StormCheck]{At: at, Value: f.stormCheck(a.VM)}
 		case evidence.FieldActivity:
-			r.Activity = w.activity(a, vm.Name, at)
+			r.Activity = f.activity(a, vm.Name, at)
 		case evidence.FieldGuestGroups:
-			r.GuestGroups = w.guestGroups(v, at, deaf)
+			r.GuestGroups = f.guestGroups(v, at, deaf)
 		case evidence.FieldDumps:
-			r.Dumps = known(dumps(w.Model, v), at, deaf)
+			r.Dumps = known(dumps(f.Model, v), at, deaf)
 		case evidence.FieldSetup:
 			r.Setup = known(setups(v), at, deaf)
 		case evidence.FieldSiblings:
@@ -156,27 +156,27 @@ func (w *Fake) Read(a evidence.Query, at time.Time) evidence.Snapshot {
 				if q.Instance == a.Instance {
 					continue
 				}
-				r.Siblings[q.Instance] = w.login(a.VM.Name, q.Instance, false, a.LoginLimit(), at)
-				if d := w.diagnostics(a.VM.Name, q.Instance, at); !r.Siblings[q.Instance].Value.Up {
+				r.Siblings[q.Instance] = f.login(a.VM.Name, q.Instance, false, a.LoginLimit(), at)
+				if d := f.diagnostics(a.VM.Name, q.Instance, at); !r.Siblings[q.Instance].Value.Up {
 					r.SiblingDiagnostics[q.Instance] = d
 				}
 			}
 		case evidence.FieldLogin:
 			if other != nil {
-				r.Login = w.Check(a.VM.Name, other, at)
+				r.Login = f.Check(a.VM.Name, other, at)
 			} else if name != "" {
-				r.Login = w.login(a.VM.Name, a.Instance, databases, a.LoginLimit(), at)
+				r.Login = f.login(a.VM.Name, a.Instance, databases, a.LoginLimit(), at)
 			}
 		case evidence.FieldWitness:
 			if name != "" && (other == nil || other.Check != "") {
-				r.Witness = w.witness(a, name, at)
+				r.Witness = f.witness(a, name, at)
 			}
 		case evidence.FieldSiblingWitnesses:
-			r.SiblingWitnesses = w.siblingWitnesses(a, at)
+			r.SiblingWitnesses = f.siblingWitnesses(a, at)
 		case evidence.FieldDatabases: // with the login
 		case evidence.FieldDiagnostics:
 			if name != "" && other == nil {
-				r.Diagnostics = w.diagnostics(a.VM.Name, a.Instance, at)
+				r.Diagnostics = f.diagnostics(a.VM.Name, a.Instance, at)
 			}
 		case evidence.FieldService:
 			if name != "" {
@@ -194,7 +194,7 @@ func (w *Fake) Read(a evidence.Query, at time.Time) evidence.Snapshot {
 			if name != "" {
 				r.Events = known(events(v, name, a.EventsSince), at, deaf)
 				if s := v.Service(name); s != nil && deaf == dial.Answered && serviceOf(v, s).Unexplained() {
-					r.Stop = known(stopOf(v, s, w.Model.Now()), at, deaf)
+					r.Stop = known(stopOf(v, s, f.Model.Now()), at, deaf)
 				}
 				for _, d := range a.Dependents {
 					if r.DependentEvents == nil {
@@ -222,7 +222,7 @@ func (w *Fake) Read(a evidence.Query, at time.Time) evidence.Snapshot {
 			r.StartErrors = known(startErrors(v, a.Service, a.EventsSince), at, deaf)
 		}
 	}
-	w.delayLogs(a, &r, name)
+	f.delayLogs(a, &r, name)
 	return r
 }
 
@@ -235,32 +235,32 @@ func known[T any](v T, at time.Time, why dial.Reason) evidence.Reading[T] {
 }
 
 // Alert answers as the API of two Alertmanagers.
-func (w *Fake) Alert(labels map[string]string, at time.Time) evidence.Reading[evidence.Alert] {
-	if w.Is(AMDown, "") || w.Is(Cut, "") {
+func (f *Fake) Alert(labels map[string]string, at time.Time) evidence.Reading[evidence.Alert] {
+	if f.Is(AMDown, "") || f.Is(Cut, "") {
 		return evidence.Reading[evidence.Alert]{At: at, Failure: dial.TCPTimeout, Value: evidence.Alert{Asked: 2}}
 	}
 	r := evidence.Reading[evidence.Alert]{At: at, Value: evidence.Alert{Asked: 2, Reachable: 2}}
-	if since := w.Alerted(labels); !since.IsZero() {
+	if since := f.Alerted(labels); !since.IsZero() {
 		r.Value.StartsAt = since
-		r.Value.Suppressed = w.Is(Silence, labels["vm"])
-		r.Value.Active = !r.Value.Suppressed && !w.Is(AMHalf, "")
+		r.Value.Suppressed = f.Is(Silence, labels["vm"])
+		r.Value.Active = !r.Value.Suppressed && !f.Is(AMHalf, "")
 	}
 	return r
 }
 
 // stormCheck reads the other VMs and the control addresses (G17).
-func (w *Fake) stormCheck(of evidence.VM) evidence.StormCheck {
-	vms := w.Config.Cluster(of.Cluster).VirtualMachines
+func (f *Fake) stormCheck(of evidence.VM) evidence.StormCheck {
+	vms := f.Config.Cluster(of.Cluster).VirtualMachines
 	s := evidence.StormCheck{Watched: make([]evidence.Sibling, 0, len(vms))}
 	for _, vm := range vms {
 		if vm.Name != of.Name && len(vm.SQLServers) > 0 {
-			why := w.Connects(vm)
-			s.Watched = append(s.Watched, evidence.Sibling{VM: vm.Name, Owner: w.owners[vm.GroupName()], Sick: why != dial.Answered, Reason: why})
+			why := f.Connects(vm)
+			s.Watched = append(s.Watched, evidence.Sibling{VM: vm.Name, Owner: f.owners[vm.GroupName()], Sick: why != dial.Answered, Reason: why})
 		}
 	}
-	for n, c := range w.Config.Receiver.Controls {
+	for n, c := range f.Config.Receiver.Controls {
 		control := evidence.Control{Address: c, OK: true}
-		if w.Is(Cut, "") || n == 0 && w.Is(Controls, "") {
+		if f.Is(Cut, "") || n == 0 && f.Is(Controls, "") {
 			control.OK, control.Reason = false, dial.TCPTimeout
 		}
 		s.Controls = append(s.Controls, control)
@@ -269,19 +269,19 @@ func (w *Fake) stormCheck(of evidence.VM) evidence.StormCheck {
 }
 
 // Lab reads whether all nodes identify themselves as the lab; a silent node counts by its earlier answer.
-func (w *Fake) Lab() evidence.Reading[bool] {
-	for _, n := range w.Model.Spec.Nodes {
+func (f *Fake) Lab() evidence.Reading[bool] {
+	for _, n := range f.Model.Spec.Nodes {
 		switch {
-		case !w.Silent(n):
-			w.identified[n] = true
-		case !w.identified[n]:
-			return evidence.Reading[bool]{At: w.Model.Now(), Failure: dial.Other, Detail: n + " has not identified itself"}
+		case !f.Silent(n):
+			f.identified[n] = true
+		case !f.identified[n]:
+			return evidence.Reading[bool]{At: f.Model.Now(), Failure: dial.Other, Detail: n + " has not identified itself"}
 		}
 	}
-	for _, n := range w.Model.Spec.Nodes {
-		if w.Is(Stranger, n) {
-			return evidence.Reading[bool]{At: w.Model.Now()}
+	for _, n := range f.Model.Spec.Nodes {
+		if f.Is(Stranger, n) {
+			return evidence.Reading[bool]{At: f.Model.Now()}
 		}
 	}
-	return evidence.Reading[bool]{At: w.Model.Now(), Value: !w.Elsewhere}
+	return evidence.Reading[bool]{At: f.Model.Now(), Value: !f.Elsewhere}
 }

@@ -36,11 +36,11 @@ type Reply struct {
 }
 
 // replies lists the replies of a turn, before the receiver sees them. A login takes as long as the turn does without slow machines.
-func (w *Fake) replies(q evidence.Query, r *evidence.Snapshot, quick, took time.Duration) []Reply {
+func (f *Fake) replies(q evidence.Query, r *evidence.Snapshot, quick, took time.Duration) []Reply {
 	list := make([]Reply, 0, 8)
-	add := func(f evidence.Field, of string, arrives bool, needs time.Duration) {
-		reply := Reply{Question: Question{f, of}, Needs: needs, Arrives: arrives}
-		for _, slow := range w.needed {
+	add := func(field evidence.Field, of string, arrives bool, needs time.Duration) {
+		reply := Reply{Question: Question{field, of}, Needs: needs, Arrives: arrives}
+		for _, slow := range f.needed {
 			if slow.Question == reply.Question {
 				reply.Needs = slow.Needs
 			}
@@ -48,35 +48,35 @@ func (w *Fake) replies(q evidence.Query, r *evidence.Snapshot, quick, took time.
 		list = append(list, reply)
 	}
 	login := min(took, q.LoginLimit())
-	for _, f := range q.Fields {
-		switch f {
+	for _, field := range q.Fields {
+		switch field {
 		case evidence.FieldLogin:
-			add(f, "", r.Login.Known(), login)
+			add(field, "", r.Login.Known(), login)
 		case evidence.FieldSiblings:
 			for instance, l := range r.Siblings {
-				add(f, instance, l.Known(), login)
+				add(field, instance, l.Known(), login)
 			}
 		case evidence.FieldViews:
-			for _, node := range w.queriesOf(q.Nodes) {
-				add(f, node, r.Views[node].Known(), quick)
+			for _, node := range f.queriesOf(q.Nodes) {
+				add(field, node, r.Views[node].Known(), quick)
 				list[len(list)-1].Rejected = r.Views[node].Failure == dial.Other
 			}
 		case evidence.FieldDiagnostics:
-			add(f, "", r.Diagnostics.Known(), quick)
+			add(field, "", r.Diagnostics.Known(), quick)
 		case evidence.FieldService:
-			add(f, "", r.Service.Known(), quick)
+			add(field, "", r.Service.Known(), quick)
 		case evidence.FieldProcess:
-			add(f, "", r.Process.Known(), quick)
+			add(field, "", r.Process.Known(), quick)
 		case evidence.FieldDependents:
-			add(f, "", r.Dependents.Known(), quick)
+			add(field, "", r.Dependents.Known(), quick)
 		case evidence.FieldRequired:
-			add(f, "", r.Required.Known(), quick)
+			add(field, "", r.Required.Known(), quick)
 		case evidence.FieldDumps:
-			add(f, "", r.Dumps.Known(), quick)
+			add(field, "", r.Dumps.Known(), quick)
 		case evidence.FieldSetup:
-			add(f, "", r.Setup.Known(), quick)
+			add(field, "", r.Setup.Known(), quick)
 		case evidence.FieldHost:
-			add(f, "", r.Host.Known(), quick)
+			add(field, "", r.Host.Known(), quick)
 		}
 	}
 	return list

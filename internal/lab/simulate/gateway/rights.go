@@ -9,17 +9,17 @@ import (
 )
 
 // rights are those of the operator account in the guest or, with Via, on that node: all, but for those in Fake.Rights.
-func (w *Fake) rights(a evidence.Query, at time.Time) evidence.Reading[evidence.Rights] {
+func (f *Fake) rights(a evidence.Query, at time.Time) evidence.Reading[evidence.Rights] {
 	granted := evidence.Grant{Access: evidence.Granted}
-	machine, failure := a.VM.Name, w.Deaf(a.VM.Name)
+	machine, failure := a.VM.Name, f.Deaf(a.VM.Name)
 	rights := evidence.Rights{evidence.ControlServices: granted, evidence.EndProcesses: granted}
 	if a.Via != "" {
 		machine, failure = a.Via, dial.Answered
 		rights = evidence.Rights{evidence.ControlVMs: granted, evidence.ChangeCluster: granted}
-		if w.Silent(a.Via) {
+		if f.Silent(a.Via) {
 			failure = dial.TCPTimeout
 		}
 	}
-	maps.Copy(rights, w.Rights[machine])
+	maps.Copy(rights, f.Rights[machine])
 	return known(rights, at, failure)
 }

@@ -13,31 +13,31 @@ import (
 // Windows services other than SQL Server.
 
 // other is the service that a query is about; nil if it is about a SQL Server or the whole VM.
-func (w *Fake) other(a evidence.Query) *config.Service {
+func (f *Fake) other(a evidence.Query) *config.Service {
 	if a.Instance == evidence.NoInstance {
 		return nil
 	}
-	return w.Config.Cluster(a.VM.Cluster).VirtualMachine(a.VM.Name).Service(a.Instance)
+	return f.Config.Cluster(a.VM.Cluster).VirtualMachine(a.VM.Name).Service(a.Instance)
 }
 
 // Check is what the check of a service finds now. The guest is asked first whether the service runs.
-func (w *Fake) Check(vm string, c *config.Service, at time.Time) evidence.Reading[evidence.Login] {
-	v := w.Leads(vm)
-	s, manner := v.Service(c.Name), w.Manner(v)
+func (f *Fake) Check(vm string, c *config.Service, at time.Time) evidence.Reading[evidence.Login] {
+	v := f.Leads(vm)
+	s, manner := v.Service(c.Name), f.Manner(v)
 	runs := s != nil && s.State == wmi.ServiceRunning
 	var l evidence.Login
 	switch {
-	case c.Check == "" && w.Deaf(vm) != dial.Answered:
-		return known(l, at, w.Deaf(vm))
-	case !runs && w.Deaf(vm) == dial.Answered:
+	case c.Check == "" && f.Deaf(vm) != dial.Answered:
+		return known(l, at, f.Deaf(vm))
+	case !runs && f.Deaf(vm) == dial.Answered:
 		l.Reason = dial.NotRunning
 	case c.Check == "":
-	case w.Is(Cut, ""), manner == Unanswered, manner == Answers && !runs && w.Model.Spec.Stealth:
+	case f.Is(Cut, ""), manner == Unanswered, manner == Answers && !runs && f.Model.Spec.Stealth:
 		l.Reason = dial.TCPTimeout
-	case w.Stalled(vm) && w.Is(RelayRefuses, vm), manner == Answers && !runs:
+	case f.Stalled(vm) && f.Is(RelayRefuses, vm), manner == Answers && !runs:
 		l.Reason = dial.Refused
 	case c.TCP() != "": // Windows accepts the connection, whatever the service does
-	case manner == Hangs, s.Status() == 0, w.Stalled(vm):
+	case manner == Hangs, s.Status() == 0, f.Stalled(vm):
 		l.Reason = dial.QueryTimeout
 	case !c.AcceptStatus.Accepts(s.Status()):
 		l.Reason, l.ErrorNumber = dial.Protocol, int32(s.Status()) // three digits
@@ -47,28 +47,28 @@ func (w *Fake) Check(vm string, c *config.Service, at time.Time) evidence.Readin
 }
 
 // checkWaits reports whether the check of a service ends only with its timeout.
-func (w *Fake) checkWaits(vm string, c *config.Service) bool {
-	r := w.Check(vm, c, w.Model.Now())
+func (f *Fake) checkWaits(vm string, c *config.Service) bool {
+	r := f.Check(vm, c, f.Model.Now())
 	return !r.Known() || r.Value.Reason == dial.TCPTimeout || r.Value.Reason == dial.QueryTimeout
 }
 
 // serviceBaselines are those of a VM's proof.
-func (w *Fake) serviceBaselines(vm *config.VirtualMachine, guest *model.VM) map[string]evidence.ServiceBaseline {
+func (f *Fake) serviceBaselines(vm *config.VirtualMachine, guest *model.VM) map[string]evidence.ServiceBaseline {
 	if len(vm.Services) == 0 {
 		return nil
 	}
 	all := map[string]evidence.ServiceBaseline{}
 	for _, c := range vm.Services {
 		s := guest.Service(c.Name)
-		if s == nil || w.Deaf(vm.Name) != dial.Answered {
+		if s == nil || f.Deaf(vm.Name) != dial.Answered {
 			all[c.Name] = evidence.ServiceBaseline{Unread: "not answered"}
 			continue
 		}
-		b := evidence.ServiceBaseline{At: w.Model.Now(), Depending: w.baseline(guest, s).Depending}
+		b := evidence.ServiceBaseline{At: f.Model.Now(), Depending: f.baseline(guest, s).Depending}
 		for _, r := range required(guest, s.Name) {
 			b.Required = append(b.Required, r.Name)
 		}
-		if w.Check(vm.Name, c, w.Model.Now()).Value.Up {
+		if f.Check(vm.Name, c, f.Model.Now()).Value.Up {
 			b.Worked = c.Endpoint()
 		}
 		b.OnNode = guest.Service("ClusSvc") != nil

@@ -21,17 +21,17 @@ type SlowRead struct {
 
 // ReadSlowly makes a reading as internal/gateway does, with all turns of a final check. A slow answer is late: it shows the state from
 // the beginning of its query.
-func (w *Fake) ReadSlowly(a SlowRead) {
-	w.part(a, a.Query, func(r evidence.Snapshot) { w.again(a, &r, 1) })
+func (f *Fake) ReadSlowly(a SlowRead) {
+	f.part(a, a.Query, func(r evidence.Snapshot) { f.again(a, &r, 1) })
 }
 
 // again makes the turn after the nth, if the final check needs one.
-func (w *Fake) again(a SlowRead, sofar *evidence.Snapshot, n int) {
+func (f *Fake) again(a SlowRead, sofar *evidence.Snapshot, n int) {
 	if a.Query.Last == "" || n >= evidence.MaxTurns {
 		a.Done(*sofar)
 		return
 	}
-	turn, ok := a.Query.Again(sofar, w.Model.Now())
+	turn, ok := a.Query.Again(sofar, f.Model.Now())
 	if !ok {
 		a.Done(*sofar)
 		return
@@ -40,10 +40,10 @@ func (w *Fake) again(a SlowRead, sofar *evidence.Snapshot, n int) {
 	left := len(parts)
 	for _, p := range parts {
 		begin := func() {
-			w.part(a, p.Query, func(r evidence.Snapshot) {
+			f.part(a, p.Query, func(r evidence.Snapshot) {
 				sofar.Update(p.Query, r)
 				if left--; left == 0 {
-					w.again(a, sofar, n+1)
+					f.again(a, sofar, n+1)
 				}
 			})
 		}
@@ -56,27 +56,27 @@ func (w *Fake) again(a SlowRead, sofar *evidence.Snapshot, n int) {
 }
 
 // part makes the readings of q at the same time.
-func (w *Fake) part(a SlowRead, q evidence.Query, done func(evidence.Snapshot)) {
-	asked, took := w.Model.Now(), w.Latency(q, a.Quick)
+func (f *Fake) part(a SlowRead, q evidence.Query, done func(evidence.Snapshot)) {
+	asked, took := f.Model.Now(), f.Latency(q, a.Quick)
 	shown := took / 2
 	if took >= q.Timeout { // something did not answer, and an answer could still have come at the end
 		shown = took
 	}
 	a.After(shown, func() {
-		r := w.Read(q, asked)
-		r.Finished = asked.Add(max(took, w.Slowed(q, &r, took)))
+		r := f.Read(q, asked)
+		r.Finished = asked.Add(max(took, f.Slowed(q, &r, took)))
 		if a.Sees != nil {
-			a.Sees(Turn{Query: q, Asked: asked, Takes: r.Finished.Sub(asked), Replies: w.replies(q, &r, a.Quick, took)})
+			a.Sees(Turn{Query: q, Asked: asked, Takes: r.Finished.Sub(asked), Replies: f.replies(q, &r, a.Quick, took)})
 		}
-		a.After(r.Finished.Sub(w.Model.Now()), func() { done(r) })
+		a.After(r.Finished.Sub(f.Model.Now()), func() { done(r) })
 	})
 }
 
 // Slowed gives each reading of a snapshot the time that Delay says, and lets it fail if that is more than the query allows. It returns the
 // longest of these times. A reading that failed anyway has taken the given time.
-func (w *Fake) Slowed(q evidence.Query, r *evidence.Snapshot, failedAfter time.Duration) (longest time.Duration) {
-	w.needed = w.needed[:0]
-	if w.Delay == nil {
+func (f *Fake) Slowed(q evidence.Query, r *evidence.Snapshot, failedAfter time.Duration) (longest time.Duration) {
+	f.needed = f.needed[:0]
+	if f.Delay == nil {
 		return 0
 	}
 	slow := func(reading reflect.Value, of Question) {
@@ -87,8 +87,8 @@ func (w *Fake) Slowed(q evidence.Query, r *evidence.Snapshot, failedAfter time.D
 		}
 		took, failure := min(failedAfter, q.LimitOf(from)), reading.FieldByName("Failure")
 		if failure.IsZero() {
-			took = w.Delay(from)
-			w.needed = append(w.needed, Reply{Question: of, Needs: took})
+			took = f.Delay(from)
+			f.needed = append(f.needed, Reply{Question: of, Needs: took})
 			if took > q.LimitOf(from) {
 				took = q.LimitOf(from)
 				reading.FieldByName("Value").SetZero()
@@ -101,17 +101,17 @@ func (w *Fake) Slowed(q evidence.Query, r *evidence.Snapshot, failedAfter time.D
 	snapshot := reflect.ValueOf(r).Elem()
 	for n := range snapshot.NumField() {
 		name, _, _ := strings.Cut(snapshot.Type().Field(n).Tag.Get("json"), ",")
-		switch from, f := evidence.Field(name).Source(), snapshot.Field(n); {
+		switch from, field := evidence.Field(name).Source(), snapshot.Field(n); {
 		case from == evidence.FromOthers:
-		case f.Kind() == reflect.Struct:
-			slow(f, Question{Field: evidence.Field(name)})
+		case field.Kind() == reflect.Struct:
+			slow(field, Question{Field: evidence.Field(name)})
 		default: // by node, in a fixed order
-			for _, node := range w.Model.Spec.Nodes {
-				if key := reflect.ValueOf(node); f.MapIndex(key).IsValid() {
-					reading := reflect.New(f.Type().Elem()).Elem()
-					reading.Set(f.MapIndex(key))
+			for _, node := range f.Model.Spec.Nodes {
+				if key := reflect.ValueOf(node); field.MapIndex(key).IsValid() {
+					reading := reflect.New(field.Type().Elem()).Elem()
+					reading.Set(field.MapIndex(key))
 					slow(reading, Question{Field: evidence.Field(name), Of: node})
-					f.SetMapIndex(key, reading)
+					field.SetMapIndex(key, reading)
 				}
 			}
 		}

@@ -10,10 +10,10 @@ import (
 
 // Barred is the reason why a login fails on the monitoring side (account or certificate), which says nothing about SQL
 // Server; Answered if none does.
-func (w *Fake) Barred(vm, instance string) dial.Reason {
-	s := w.Leads(vm).Server(instance)
+func (f *Fake) Barred(vm, instance string) dial.Reason {
+	s := f.Leads(vm).Server(instance)
 	switch {
-	case w.Is(BlindSQL, vm), s != nil && s.Up && s.Refuses:
+	case f.Is(BlindSQL, vm), s != nil && s.Up && s.Refuses:
 		return dial.Auth
 	case s != nil && s.Up && s.Expired:
 		return dial.TLS
@@ -25,9 +25,9 @@ func (w *Fake) Barred(vm, instance string) dial.Reason {
 const LoginTakes = 3 * time.Second
 
 // loginTakes is how long it takes to log in and, after another login, to list the databases.
-func (w *Fake) loginTakes(vm string, databases bool) time.Duration {
+func (f *Fake) loginTakes(vm string, databases bool) time.Duration {
 	switch {
-	case !w.Is(SlowLogin, vm):
+	case !f.Is(SlowLogin, vm):
 		return 0
 	case databases:
 		return 2 * LoginTakes
@@ -36,24 +36,24 @@ func (w *Fake) loginTakes(vm string, databases bool) time.Duration {
 }
 
 // login logs in to an instance within a time.
-func (w *Fake) login(vm, instance string, databases bool, within time.Duration, at time.Time) evidence.Reading[evidence.Login] {
-	if why := w.Barred(vm, instance); why != dial.Answered {
+func (f *Fake) login(vm, instance string, databases bool, within time.Duration, at time.Time) evidence.Reading[evidence.Login] {
+	if why := f.Barred(vm, instance); why != dial.Answered {
 		return evidence.Reading[evidence.Login]{At: at, Failure: why, Detail: "the monitoring account cannot log in"}
 	}
-	if why := w.Refusal(vm, instance); why != dial.Answered {
+	if why := f.Refusal(vm, instance); why != dial.Answered {
 		return evidence.Reading[evidence.Login]{At: at, Value: evidence.Login{Reason: why}}
 	}
-	if w.loginTakes(vm, false) > within {
+	if f.loginTakes(vm, false) > within {
 		return evidence.Reading[evidence.Login]{At: at, Value: evidence.Login{Reason: dial.LoginTimeout}}
 	}
-	databases = databases && w.loginTakes(vm, true) <= within
-	v := w.Leads(vm)
+	databases = databases && f.loginTakes(vm, true) <= within
+	v := f.Leads(vm)
 	l := evidence.Login{Up: true, ServerName: serverName(v.Name, instance), MachineName: v.Name, StartTime: v.Server(instance).Started}
-	l.Clustered, l.Hadr = w.Controlled[v.Name].Clustered, w.Controlled[v.Name].Hadr ||
-		len(w.Model.GroupsOf(v.Name, instance)) > 0
+	l.Clustered, l.Hadr = f.Controlled[v.Name].Clustered, f.Controlled[v.Name].Hadr ||
+		len(f.Model.GroupsOf(v.Name, instance)) > 0
 	if databases {
 		s := v.Server(instance)
-		if l.Databases = w.databasesOf(s); s.Recovering {
+		if l.Databases = f.databasesOf(s); s.Recovering {
 			l.Recovery = map[string]evidence.Recovery{"sales": {Percent: int64(100 * s.Recovered(at)), Reads: int64(1e6 * s.Recovered(at))}}
 		}
 	}
@@ -61,7 +61,7 @@ func (w *Fake) login(vm, instance string, databases bool, within time.Duration, 
 }
 
 // databasesOf are the states of an instance's databases.
-func (w *Fake) databasesOf(s *model.Server) map[string]string {
+func (f *Fake) databasesOf(s *model.Server) map[string]string {
 	state := ""
 	switch {
 	case s.Suspect:
@@ -69,7 +69,7 @@ func (w *Fake) databasesOf(s *model.Server) map[string]string {
 	case s.Recovering:
 		state = "RECOVERING"
 	default:
-		return w.databases
+		return f.databases
 	}
 	list := databaseStates()
 	list["sales"] = state

@@ -17,31 +17,31 @@ const (
 )
 
 // Stall starts an outage of the relay before a VM that ends after d.
-func (w *Fake) Stall(k Outage, vm string, d time.Duration) {
-	if !w.Stalled(vm) {
-		w.stalledAt[vm] = w.Model.Now()
+func (f *Fake) Stall(k Outage, vm string, d time.Duration) {
+	if !f.Stalled(vm) {
+		f.stalledAt[vm] = f.Model.Now()
 	}
-	w.StartOutage(k, vm, d)
+	f.StartOutage(k, vm, d)
 }
 
 // Stalled reports whether the relay before a VM forwards nothing.
-func (w *Fake) Stalled(vm string) bool { return !w.StalledSince(vm).IsZero() }
+func (f *Fake) Stalled(vm string) bool { return !f.StalledSince(vm).IsZero() }
 
 // StalledSince is since when the relay before a VM forwards nothing; zero if it works.
-func (w *Fake) StalledSince(vm string) time.Time {
-	if len(w.stalledAt) == 0 { // the common case, kept fast
+func (f *Fake) StalledSince(vm string) time.Time {
+	if len(f.stalledAt) == 0 { // the common case, kept fast
 		return time.Time{}
 	}
-	if w.Is(RelayStalls, vm) || w.Is(RelayRefuses, vm) {
-		return w.stalledAt[vm]
+	if f.Is(RelayStalls, vm) || f.Is(RelayRefuses, vm) {
+		return f.stalledAt[vm]
 	}
 	return time.Time{}
 }
 
 // witness is what the guest reports about the subject of a query.
-func (w *Fake) witness(a evidence.Query, service string, at time.Time) evidence.Reading[evidence.Witness] {
-	vm, v := a.VM.Name, w.Leads(a.VM.Name)
-	s, deaf := v.Service(service), w.Deaf(vm)
+func (f *Fake) witness(a evidence.Query, service string, at time.Time) evidence.Reading[evidence.Witness] {
+	vm, v := a.VM.Name, f.Leads(a.VM.Name)
+	s, deaf := v.Service(service), f.Deaf(vm)
 	switch {
 	case deaf != dial.Answered:
 		return known(evidence.Witness{}, at, deaf)
@@ -49,18 +49,18 @@ func (w *Fake) witness(a evidence.Query, service string, at time.Time) evidence.
 		return known(evidence.Witness{}, at, dial.Other)
 	case !evidence.Serves(s.State):
 		return known(evidence.Witness{Stopped: true}, at, dial.Answered)
-	case w.Is(NoWitness, vm):
+	case f.Is(NoWitness, vm):
 		return known(evidence.Witness{}, at, dial.Permission)
 	}
 	var seen evidence.Witness
 	if !a.Rehearsal {
-		seen.Arrival = w.arrival(vm, s)
+		seen.Arrival = f.arrival(vm, s)
 	}
 	if s.Server != nil {
-		q := w.Config.Cluster(a.VM.Cluster).VirtualMachine(vm).SQLServer(s.Server.Instance)
+		q := f.Config.Cluster(a.VM.Cluster).VirtualMachine(vm).SQLServer(s.Server.Instance)
 		seen.Probed = q != nil && q.Admin != nil
-		seen.Batches = s.Server.Batches(w.Model.Now())
-		if w.Is(NoUsers, vm) {
+		seen.Batches = s.Server.Batches(f.Model.Now())
+		if f.Is(NoUsers, vm) {
 			seen.Batches = 1
 		}
 	}
@@ -68,15 +68,15 @@ func (w *Fake) witness(a evidence.Query, service string, at time.Time) evidence.
 }
 
 // arrival is what the guest sees of the receiver's connection to a running service.
-func (w *Fake) arrival(vm string, s *model.Service) evidence.Arrival {
+func (f *Fake) arrival(vm string, s *model.Service) evidence.Arrival {
 	switch {
-	case w.Stalled(vm):
+	case f.Stalled(vm):
 		return evidence.NotArrived
 	case s.Server == nil && s.Status() == 0:
 		return evidence.ArrivedDirectly
 	case s.Server == nil:
 		return evidence.ArrivedAndClosed
-	case w.Queued(s.Server) > 0:
+	case f.Queued(s.Server) > 0:
 		return evidence.BacklogFull
 	case ended(s.Server): // it does not listen yet
 		return evidence.NotArrived
@@ -87,14 +87,14 @@ func (w *Fake) arrival(vm string, s *model.Service) evidence.Arrival {
 }
 
 // siblingWitnesses are what the guest reports about the other instances that accept no login.
-func (w *Fake) siblingWitnesses(a evidence.Query, at time.Time) map[string]evidence.Reading[evidence.Witness] {
+func (f *Fake) siblingWitnesses(a evidence.Query, at time.Time) map[string]evidence.Reading[evidence.Witness] {
 	if a.Rehearsal {
 		return nil
 	}
 	all := map[string]evidence.Reading[evidence.Witness]{}
-	for _, q := range w.Config.Cluster(a.VM.Cluster).VirtualMachine(a.VM.Name).SQLServers {
-		if q.Instance != a.Instance && !w.login(a.VM.Name, q.Instance, false, a.LoginLimit(), at).Value.Up {
-			all[q.Instance] = w.witness(a, q.ServiceName(), at)
+	for _, q := range f.Config.Cluster(a.VM.Cluster).VirtualMachine(a.VM.Name).SQLServers {
+		if q.Instance != a.Instance && !f.login(a.VM.Name, q.Instance, false, a.LoginLimit(), at).Value.Up {
+			all[q.Instance] = f.witness(a, q.ServiceName(), at)
 		}
 	}
 	return all

@@ -38,9 +38,9 @@ func newFixture(t *testing.T) fixture {
 }
 
 // file uses the file as a receiver does.
-func (s fixture) file(use func(ledger.Store, uint64)) error {
-	s.Helper()
-	b, err := ledger.OpenBolt(s.c.Path, ledger.Options{})
+func (f fixture) file(use func(ledger.Store, uint64)) error {
+	f.Helper()
+	b, err := ledger.OpenBolt(f.c.Path, ledger.Options{})
 	if err != nil {
 		return err
 	}
@@ -49,86 +49,86 @@ func (s fixture) file(use func(ledger.Store, uint64)) error {
 }
 
 // etcd uses etcd as a receiver does that leads.
-func (s fixture) etcd(use func(ledger.Store, uint64)) error {
-	s.Helper()
-	e, err := etcd.Open(s.Context(), etcd.Options{Endpoints: s.c.Etcd.Endpoints, Prefix: s.c.Etcd.Prefix})
+func (f fixture) etcd(use func(ledger.Store, uint64)) error {
+	f.Helper()
+	e, err := etcd.Open(f.Context(), etcd.Options{Endpoints: f.c.Etcd.Endpoints, Prefix: f.c.Etcd.Prefix})
 	if err != nil {
 		return err
 	}
 	c, err := leader.New(leader.Options{Client: e.Client(), Election: e.Election(), Name: "hv-a", URL: "http://hv-a"})
 	if err != nil {
-		s.Fatal(err)
+		f.Fatal(err)
 	}
-	term, err := c.Campaign(s.Context())
+	term, err := c.Campaign(f.Context())
 	if err != nil {
-		s.Fatal(err)
+		f.Fatal(err)
 	}
 	use(e, term.Epoch())
-	if err := term.Resign(s.Context()); err != nil {
-		s.Error(err)
+	if err := term.Resign(f.Context()); err != nil {
+		f.Error(err)
 	}
 	return e.Close()
 }
 
-func (s fixture) commit(batch ...ledger.Op) func(ledger.Store, uint64) {
+func (f fixture) commit(batch ...ledger.Op) func(ledger.Store, uint64) {
 	return func(store ledger.Store, epoch uint64) {
-		if err := store.Commit(s.Context(), epoch, batch); err != nil {
-			s.Error(err)
+		if err := store.Commit(f.Context(), epoch, batch); err != nil {
+			f.Error(err)
 		}
 	}
 }
 
-func (s fixture) want(want []ledger.Op) func(ledger.Store, uint64) {
+func (f fixture) want(want []ledger.Op) func(ledger.Store, uint64) {
 	return func(store ledger.Store, _ uint64) {
-		got, err := ledger.All(s.Context(), store)
+		got, err := ledger.All(f.Context(), store)
 		if diff := cmp.Diff(want, got); err != nil || diff != "" {
-			s.Errorf("records, %v (-want +got):\n%s", err, diff)
+			f.Errorf("records, %v (-want +got):\n%s", err, diff)
 		}
 	}
 }
 
-func (s fixture) move(to ledgermove.Destination) {
-	s.Helper()
-	if _, err := ledgermove.Move(s.Context(), s.c, to); err != nil {
-		s.Errorf("Move(%s) = %v, want no error", to, err)
+func (f fixture) move(to ledgermove.Destination) {
+	f.Helper()
+	if _, err := ledgermove.Move(f.Context(), f.c, to); err != nil {
+		f.Errorf("Move(%s) = %v, want no error", to, err)
 	}
 }
 
 // refused expects an error of an opened store or of a move.
-func (s fixture) refused(err error, want string) {
-	s.Helper()
+func (f fixture) refused(err error, want string) {
+	f.Helper()
 	if err == nil || !strings.Contains(err.Error(), want) {
-		s.Errorf("error %v, want one with %q", err, want)
+		f.Errorf("error %v, want one with %q", err, want)
 	}
 }
 
-func (s fixture) moveRefused(to ledgermove.Destination, want string) {
-	s.Helper()
-	_, err := ledgermove.Move(s.Context(), s.c, to)
-	s.refused(err, want)
+func (f fixture) moveRefused(to ledgermove.Destination, want string) {
+	f.Helper()
+	_, err := ledgermove.Move(f.Context(), f.c, to)
+	f.refused(err, want)
 }
 
-func (s fixture) record(phase incident.Phase) ledger.Op {
+func (f fixture) record(phase incident.Phase) ledger.Op {
 	value, err := json.Marshal(incident.Incident{ID: "i1", Phase: phase, OpenedAt: time.Unix(1, 0)})
 	if err != nil {
-		s.Fatal(err)
+		f.Fatal(err)
 	}
 	return ledger.Op{Key: ledger.Key("incident", "i1"), Value: value}
 }
 
 // takeAll takes the notifications that wait.
-func (s fixture) takeAll(e *etcd.Store) {
-	ctx, cancel := context.WithCancel(s.Context())
+func (f fixture) takeAll(e *etcd.Store) {
+	ctx, cancel := context.WithCancel(f.Context())
 	var reading sync.WaitGroup
 	reading.Go(func() {
 		if err := e.Deliveries(ctx, func([]byte) error { return nil }); !errors.Is(err, context.Canceled) {
-			s.Error(err)
+			f.Error(err)
 		}
 	})
 	for n := int64(1); n > 0; {
 		var err error
 		if n, err = e.Waiting(ctx); err != nil {
-			s.Error(err)
+			f.Error(err)
 			break
 		}
 	}
