@@ -38,7 +38,10 @@ func TestOnlyGuardsCompareTheirCodes(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			if slices.ContainsFunc(f.Imports, func(i *ast.ImportSpec) bool { return strings.Contains(i.Path.Value, "/internal/recovery/") }) {
+			hasVerdicts := func(i *ast.ImportSpec) bool {
+				return strings.Contains(i.Path.Value, "/internal/recovery/") || strings.Contains(i.Path.Value, "/internal/reporting/")
+			}
+			if slices.ContainsFunc(f.Imports, hasVerdicts) {
 				parsed = append(parsed, f) // the others know no verdicts
 			}
 		}
