@@ -200,12 +200,14 @@ func (st *stepper) remember(i *Incident, snap *evidence.Snapshot) {
 	i.Snapshots = append(slices.Clip(i.Snapshots[max(0, len(i.Snapshots)+1-keepSnapshots):]), snap)
 }
 
-// loggedStop is when the service stopped according to the guest's log, by our clock; zero if the log does not say.
+// loggedStop is when the service stopped at the latest according to the guest's log, by our clock; zero if the log does not say.
 func loggedStop(r evidence.Reading[wmi.Stop]) time.Time {
 	if !r.Known() || r.Value.Event.At.IsZero() || r.Value.Searched.IsZero() {
 		return time.Time{}
 	}
-	return r.At.Add(-max(0, r.Value.Searched.Sub(r.Value.Event.At)))
+	answered := r.At.Add(r.Took)
+	age := r.Value.Searched.Sub(r.Value.Event.At) - time.Second // the log has whole seconds
+	return answered.Add(-max(0, age))
 }
 
 // outdateStop forgets that a service was stopped on purpose, if its start has failed since, or if the guest has booted since and did not

@@ -195,6 +195,7 @@ func (f *Fake) Read(a evidence.Query, at time.Time) evidence.Snapshot {
 				r.Events = known(events(v, name, a.EventsSince), at, deaf)
 				if s := v.Service(name); s != nil && deaf == dial.Answered && serviceOf(v, s).Unexplained() {
 					r.Stop = known(stopOf(v, s, f.Model.Now()), at, deaf)
+					r.Stop.Took = f.Model.Now().Sub(at)
 				}
 				for _, d := range a.Dependents {
 					if r.DependentEvents == nil {

@@ -582,3 +582,15 @@
     - {at: 8.235s, kind: fault, vm: SQL01, what: guest-restart}
     - {at: 17.662s, kind: start, vm: SQL01, instance: MSSQLSERVER}
     - {at: 20.798s, kind: stop, vm: SQL01, instance: MSSQLSERVER}
+- name: a slow reading dated a stop too early, so heal_after was too short
+  variant: clean stops are healed
+  seed: 1798501324821564802
+  quirks: [generic-move-error]
+  paced: true
+  ops:
+    - {at: 7.785s, kind: fault, vm: SQL04, what: host-power-off}
+    - {at: 49.848s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: start-timeout, component: exit-1077, for: 2m0s}
+    - {at: 49.848s, kind: stop, vm: SQL01, instance: MSSQLSERVER}
+    - {at: 59.046s, kind: fault, vm: SQL01, what: guest-restart}
+    - {at: 1m13.953s, kind: start, vm: SQL01, instance: MSSQLSERVER}
+    - {at: 1m20.334s, kind: stop, vm: SQL01, instance: MSSQLSERVER}
