@@ -29,6 +29,8 @@ const (
 type logons struct {
 	refused []refusedStart
 	agents  []*model.Service // stopped by opStopAgent
+	// justAfter lists the incidents that sent a start just after another start of the service had found no domain controller.
+	justAfter []string
 }
 
 // refusedStart is a start of the receiver whose logon failed.
@@ -107,6 +109,9 @@ func (j *judge) triesAgain(e incident.Order) {
 		return
 	}
 	j.startsStoppedAgent(e, v, s)
+	if r.justLackedDomain(v, s) {
+		r.logons.justAfter = append(r.logons.justAfter, e.Incident)
+	}
 	checked := j.checked[e.Incident]
 	before, again := r.logons.last(e.Incident, s)
 	if !again || checked == nil {
@@ -122,6 +127,15 @@ func (j *judge) triesAgain(e incident.Order) {
 	if stopped.After(before.at) && stopped.After(s.Created) && checked.asked.Sub(stopped) > r.unseenFor(v) {
 		r.breaks(triesYield, "%s/%d: an operator stopped %s at %s", e.Incident, e.Number, s.Name, stopped.Sub(epoch))
 	}
+}
+
+// justLackedDomain reports whether a start of the service has found no domain controller within the last seconds. If the answer to our start
+// is lost, that failure counts as its result (docs/reference/safety-checks.md, G24).
+func (r *run) justLackedDomain(v *model.VM, s *model.Service) bool {
+	const within = 6 * time.Second // 5 s, and the log has whole seconds
+	return !s.NoLogon && slices.ContainsFunc(v.Events, func(e model.Event) bool {
+		return e.ID == wmi.EventLogonFailed && e.Strings[0] == s.Name && r.now.Sub(e.At) <= within
+	})
 }
 
 // unseenFor is how long the stop of a service may go unnoticed before a try. Only the log shows it if a failed logon leaves exit code 0.
@@ -227,6 +241,7 @@ func serverWorks(v *model.VM, dependent *model.Service) bool {
 // switches no recovery off.
 func (r *run) onlyLacksDomain(i incident.Incident, a incident.CommandRecord) bool {
 	refused := slices.ContainsFunc(r.logons.refused, func(refusal refusedStart) bool { return refusal.incident == i.ID && !refusal.password })
+	refused = refused || slices.Contains(r.logons.justAfter, i.ID)
 	return refused && (a.Cause == remedy.NoDomain || a.Cause == "")
 }
 

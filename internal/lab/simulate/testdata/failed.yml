@@ -594,3 +594,12 @@
     - {at: 59.046s, kind: fault, vm: SQL01, what: guest-restart}
     - {at: 1m13.953s, kind: start, vm: SQL01, instance: MSSQLSERVER}
     - {at: 1m20.334s, kind: stop, vm: SQL01, instance: MSSQLSERVER}
+- name: the judge took a lost start for a failure, although a logon had just failed for lack of a domain controller
+  variant: modes
+  seed: 1798501702292034559
+  quirks: [load-of-host, dead-guest-spins]
+  paced: true
+  ops:
+    - {at: 2.955s, kind: fate, what: never}
+    - {at: 1m17.795s, kind: fault, what: domain-down, component: english, for: 1m10s}
+    - {at: 1m18.795s, kind: fault, vm: SQL03, instance: REPORTING, what: guest-restart}
