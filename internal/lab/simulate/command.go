@@ -139,6 +139,9 @@ func (j *judge) meant(e incident.Order, a incident.CommandRecord, s *snapshot, k
 	if (i.ByHand != nil || mayHaveStopped(i)) && e.Command.Method != remedy.StopService {
 		own = false // it is being restarted, even if somebody else stops it at the same time
 	}
+	if first, again := r.logons.last(e.Incident, s.service); again && s.stoppedAt.Before(first.at) {
+		own = false // that stop was judged with the try before
+	}
 	plan := j.plan(e.Incident, a)
 	if own && s.stoppedAt.After(plan) && (s.state == wmi.ServiceStopPending || s.state == wmi.ServiceStopped && s.exit == 0) {
 		r.breaks(deliberate, "%s: somebody stopped it %s after the plan", key, s.stoppedAt.Sub(plan))

@@ -29,8 +29,6 @@ const (
 type logons struct {
 	refused []refusedStart
 	agents  []*model.Service // stopped by opStopAgent
-	// justAfter lists the incidents that sent a start just after another start of the service had found no domain controller.
-	justAfter []string
 }
 
 // refusedStart is a start of the receiver whose logon failed.
@@ -109,9 +107,6 @@ func (j *judge) triesAgain(e incident.Order) {
 		return
 	}
 	j.startsStoppedAgent(e, v, s)
-	if r.justLackedDomain(v, s) {
-		r.logons.justAfter = append(r.logons.justAfter, e.Incident)
-	}
 	checked := j.checked[e.Incident]
 	before, again := r.logons.last(e.Incident, s)
 	if !again || checked == nil {
@@ -127,15 +122,6 @@ func (j *judge) triesAgain(e incident.Order) {
 	if stopped.After(before.at) && stopped.After(s.Created) && checked.asked.Sub(stopped) > r.unseenFor(v) {
 		r.breaks(triesYield, "%s/%d: an operator stopped %s at %s", e.Incident, e.Number, s.Name, stopped.Sub(epoch))
 	}
-}
-
-// justLackedDomain reports whether a start of the service has found no domain controller within the last seconds. If the answer to our start
-// is lost, that failure counts as its result (docs/reference/safety-checks.md, G24).
-func (r *run) justLackedDomain(v *model.VM, s *model.Service) bool {
-	const within = 6 * time.Second // 5 s, and the log has whole seconds
-	return !s.NoLogon && slices.ContainsFunc(v.Events, func(e model.Event) bool {
-		return e.ID == wmi.EventLogonFailed && e.Strings[0] == s.Name && r.now.Sub(e.At) <= within
-	})
 }
 
 // unseenFor is how long the stop of a service may go unnoticed before a try. Only the log shows it if a failed logon leaves exit code 0.
@@ -241,8 +227,8 @@ func serverWorks(v *model.VM, dependent *model.Service) bool {
 // switches no recovery off.
 func (r *run) onlyLacksDomain(i incident.Incident, a incident.CommandRecord) bool {
 	refused := slices.ContainsFunc(r.logons.refused, func(refusal refusedStart) bool { return refusal.incident == i.ID && !refusal.password })
-	refused = refused || slices.Contains(r.logons.justAfter, i.ID)
-	return refused && (a.Cause == remedy.NoDomain || a.Cause == "")
+	logged := slices.ContainsFunc(r.withFailedLogon(&i), func(s *model.Service) bool { return !s.NoLogon })
+	return (refused || logged) && (a.Cause == remedy.NoDomain || a.Cause == "")
 }
 
 // failedToLogOn reports whether Windows has refused a start of an incident with the return value 15, or would have if its answer was lost.
@@ -254,6 +240,31 @@ func (r *run) failedToLogOn(i *incident.Incident) bool {
 		s := r.Model.VM(i.VM.Name).Service(a.Command.Service)
 		return a.Command.Method == remedy.StartService && unanswered(a) && s != nil && s.ExitCode == remedy.ExitLogonFailed
 	}
+	if len(r.withFailedLogon(i)) > 0 {
+		return true
+	}
 	return slices.ContainsFunc(i.Commands, answered) || slices.ContainsFunc(i.Commands, lostAfter) ||
 		slices.ContainsFunc(r.logons.refused, func(refusal refusedStart) bool { return refusal.incident == i.ID })
+}
+
+// withFailedLogon lists the services that an incident starts, and for which the guest has logged a failed logon since then. That may also be
+// a start at a boot: the log does not say whose start it was (docs/reference/safety-checks.md, G24).
+func (r *run) withFailedLogon(i *incident.Incident) []*model.Service {
+	const before = 6 * time.Second // 5 s count too, and the log has whole seconds
+	v := r.Leads(i.VM.Name)
+	var list []*model.Service
+	for _, a := range i.Commands {
+		s := v.Service(a.Command.Service)
+		if a.Command.Method != remedy.StartService || a.Issued.IsZero() || s == nil {
+			continue
+		}
+		since := r.judge.plan(i.ID, a).Add(-before)
+		failed := func(e model.Event) bool {
+			return e.ID == wmi.EventLogonFailed && e.Strings[0] == s.Name && !e.At.Before(since)
+		}
+		if slices.ContainsFunc(v.Events, failed) {
+			list = append(list, s)
+		}
+	}
+	return list
 }

@@ -603,3 +603,21 @@
     - {at: 2.955s, kind: fate, what: never}
     - {at: 1m17.795s, kind: fault, what: domain-down, component: english, for: 1m10s}
     - {at: 1m18.795s, kind: fault, vm: SQL03, instance: REPORTING, what: guest-restart}
+- name: the judge held a stop from before the kill against the second try of a start
+  variant: services with default limits
+  seed: 1798501805827876992
+  quirks: [generic-move-error, query-fails-after-move]
+  paced: true
+  ops:
+    - {at: 1s, kind: fault, what: domain-down, component: exit-0, for: 51.024s, when: VERIFIED}
+    - {at: 2s, kind: fault, vm: SQL04, instance: MSSQLSERVER, what: sql-hang}
+    - {at: 55.38s, kind: stop, vm: SQL04, instance: MSSQLSERVER}
+- name: the judge missed a failed logon at a boot during an action
+  variant: the cluster watches the guests
+  seed: 1798501805827885842
+  paced: true
+  ops:
+    - {at: 16.6s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: sql-hang}
+    - {at: 1m13.518s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: guest-crash}
+    - {at: 2m11.017s, kind: fault, what: domain-down, component: error-1311, for: 1m42.869s}
+    - {at: 2m19.518s, kind: fault, vm: SQL02, what: guest-restart}
