@@ -139,8 +139,8 @@ func (j *judge) meant(e incident.Order, a incident.CommandRecord, s *snapshot, k
 	if (i.ByHand != nil || mayHaveStopped(i)) && e.Command.Method != remedy.StopService {
 		own = false // it is being restarted, even if somebody else stops it at the same time
 	}
-	if first, again := r.logons.last(e.Incident, s.service); again && s.stoppedAt.Before(first.at) {
-		own = false // that stop was judged with the try before
+	if first, again := r.logons.last(e.Incident, s.service); again && (s.stoppedAt.Before(first.at) || r.is(opSlowLog, i.VM.Name)) {
+		own = false // that stop was judged with the try before, or triesAgain allows for the slow log
 	}
 	plan := j.plan(e.Incident, a)
 	if own && s.stoppedAt.After(plan) && (s.state == wmi.ServiceStopPending || s.state == wmi.ServiceStopped && s.exit == 0) {

@@ -207,12 +207,23 @@ func (st *stepper) againstTries(i *Incident, r *CommandRecord, snap *evidence.Sn
 	if service.StartMode == "Disabled" || (service.StartMode == "Manual" && automatic) {
 		return "somebody has set its start mode to " + service.StartMode
 	}
-	events := remedy.EventsOf(r.Command, snap)
-	ranSince := len(events) > 0 && events[0].At.After(i.lastLogged(r))
-	if service.State == wmi.ServiceStopped && service.ExitCode != remedy.ExitLogonFailed && ranSince && !mutantIgnores("stop between tries") {
-		return fmt.Sprintf("somebody has started it since, and it has stopped again (event %d)", events[0].ID)
+	if e, again := i.stoppedAgain(r, snap); again {
+		return fmt.Sprintf("somebody has started it since, and it has stopped again (event %d)", e.ID)
 	}
 	return ""
+}
+
+// stoppedAgain finds the event which shows that a stopped service has run since its last failed logon.
+func (i *Incident) stoppedAgain(r *CommandRecord, snap *evidence.Snapshot) (wmi.Event, bool) {
+	service := remedy.ServiceOf(r.Command, snap).Value
+	if service.State != wmi.ServiceStopped || service.ExitCode == remedy.ExitLogonFailed || mutantIgnores("stop between tries") {
+		return wmi.Event{}, false
+	}
+	events := remedy.EventsOf(r.Command, snap)
+	if len(events) == 0 {
+		return wmi.Event{}, false
+	}
+	return events[0], events[0].At.After(i.lastLogged(r))
 }
 
 // holdsTry says what delays a try that is due; empty if nothing does.
@@ -257,6 +268,9 @@ func (st *stepper) putsOff(i *Incident, r *CommandRecord, in *guard.Input, final
 // asCleared reports whether the final check of a try follows the reading that cleared it, and finds the same service.
 func (i *Incident) asCleared(r *CommandRecord, final *evidence.Snapshot) bool {
 	if len(i.Snapshots) == 0 || final.Started.Sub(r.Claimed) > decisionAge { // the receiver has restarted, or its ledger has stalled
+		return false
+	}
+	if _, again := i.stoppedAgain(r, final); again {
 		return false
 	}
 	before := remedy.ServiceOf(r.Command, i.Snapshots[len(i.Snapshots)-1]).Value

@@ -54,7 +54,8 @@ func (st *stepper) finalQuery(i *Incident, r *CommandRecord) evidence.Query {
 		query.Fields = append(query.Fields, evidence.FieldRequired)
 	}
 	startsItself := r.Command.Method == remedy.StartService && query.Last == evidence.FieldService
-	if startsItself && i.Service.StoppedWithoutError() && !i.underway() { // only the log shows that somebody has started and stopped it
+	justStopped := i.underway() && len(i.triesBefore(r)) == 0            // by this action
+	if startsItself && i.Service.StoppedWithoutError() && !justStopped { // only the log shows that somebody has started and stopped it
 		query.Fields = append(query.Fields, evidence.FieldEvents)
 	}
 	if r.Command.Boots() && i.class().Server == guard.ServerRuns { // somebody may have begun to stop it

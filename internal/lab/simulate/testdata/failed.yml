@@ -621,3 +621,24 @@
     - {at: 1m13.518s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: guest-crash}
     - {at: 2m11.017s, kind: fault, what: domain-down, component: error-1311, for: 1m42.869s}
     - {at: 2m19.518s, kind: fault, vm: SQL02, what: guest-restart}
+- name: the judge missed a failed logon at a boot, after a crash
+  variant: services under other policies
+  seed: 1798501903588847392
+  quirks: [generic-move-error, parameters-stall]
+  paced: true
+  ops:
+    - {at: 8.887s, kind: crash, vm: DC01, node: HV2, instance: MSSQLSERVER, what: kept, for: 14.096s, when: ISSUED}
+    - {at: 38.193s, kind: fault, what: domain-down, component: error-1355, for: 1m9.429s}
+    - {at: 47.933s, kind: fault, vm: SQL01, what: guest-restart}
+    - {at: 1m50.851s, kind: stop, vm: SQL04, instance: MSSQLSERVER}
+- name: the final check of a second try missed a start and a stop
+  variant: one restart an hour
+  seed: 1798502142134959352
+  starved: SQL01
+  quirks: [generic-move-error]
+  paced: true
+  ops:
+    - {at: 3m16s, kind: fault, what: domain-down, component: exit-0, for: 1m33.135s}
+    - {at: 3m17s, kind: fault, vm: SQL02, instance: MSSQLSERVER, what: sql-hang}
+    - {at: 4m50.135s, kind: start, vm: SQL02, instance: MSSQLSERVER}
+    - {at: 4m52.534s, kind: stop, vm: SQL02, instance: MSSQLSERVER}
