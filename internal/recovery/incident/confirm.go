@@ -165,13 +165,19 @@ func (st *stepper) confirmNeeds(i *Incident, query *evidence.Query) {
 	}
 }
 
+// worksAgain reports whether a login shows that the fault is over. Then no safety check is asked, and the health check follows.
+func (i *Incident) worksAgain(snap *evidence.Snapshot) bool {
+	up := snap.Login.Known() && snap.Login.Value.Up
+	return up && !i.hostMissing(snap) && i.loginProvesRecovery(snap)
+}
+
 // confirm evaluates a snapshot: every guard is asked, and the first that does not pass decides what happens next.
 func (st *stepper) confirm(i *Incident, snap *evidence.Snapshot) {
 	if i.ByHand != nil {
 		st.confirmByHand(i, snap)
 		return
 	}
-	if snap.Login.Known() && snap.Login.Value.Up && !i.hostMissing(snap) && i.loginProvesRecovery(snap) {
+	if i.worksAgain(snap) {
 		i.Confirmed = false
 		st.setPhase(i, Verifying, i.Works()+". Checking its health")
 		st.verify(i, snap)

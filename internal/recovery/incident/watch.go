@@ -33,8 +33,12 @@ func (st *stepper) watch(i *Incident, snap *evidence.Snapshot) {
 	if i.ExplainedBy != "" || i.begun() {
 		return
 	}
+	in := st.input(i)
 	v, stopped := i.obstacle()
-	if in := st.input(i); st.classify(i, in) || stopped && guard.WouldPass(v, in) {
+	if i.Phase == Escalated && i.worksAgain(snap) {
+		stopped = false // no action would follow, and the health check would call the operator again
+	}
+	if st.classify(i, in) || (stopped && guard.WouldPass(v, in)) {
 		st.setPhase(i, Confirming, "The reason for waiting is gone. Checking again")
 		i.Rung, i.Next = 0, st.now
 	}

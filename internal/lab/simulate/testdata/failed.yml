@@ -642,3 +642,14 @@
     - {at: 3m17s, kind: fault, vm: SQL02, instance: MSSQLSERVER, what: sql-hang}
     - {at: 4m50.135s, kind: start, vm: SQL02, instance: MSSQLSERVER}
     - {at: 4m52.534s, kind: stop, vm: SQL02, instance: MSSQLSERVER}
+- name: an incident called an operator again and again, because an old reason for waiting was gone
+  variant: quick
+  seed: 1798502991475815860
+  quirks: [generic-move-error, parameters-stall]
+  paced: true
+  ops:
+    - {at: 1m7.733s, kind: move, vm: SQL03, node: HV1, instance: REPORTING, for: 1m43.916s}
+    - {at: 1m7.733s, kind: moves, vm: SQL03, node: HV2, instance: REPORTING, what: fails, for: 28.622s}
+    - {at: 1m8.796s, kind: full, vm: SQL03, instance: MSSQLSERVER, what: full, for: 3m45.071s}
+    - {at: 2m30.922s, kind: fault, vm: SQL04, instance: MSSQLSERVER, what: host-power-off}
+    - {at: 4m16.398s, kind: ack}
