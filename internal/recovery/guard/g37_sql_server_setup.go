@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 )
@@ -17,13 +18,23 @@ func setupGuard() Guard {
 // Starting or stopping the instance meanwhile would leave it half updated.
 func setup(in *Input, snap *evidence.Snapshot) Verdict {
 	guestAnswers := snap.Dumps.Known() // to the same kind of query
+	needsAnswer := in.Rung.Kind() == config.OnService || guestAnswers || in.mayOnlyBeSlow(snap)
 	switch s := snap.Setup; {
 	case len(s.Value) > 0:
 		return hold("setup", in.retrySoon(), "SQL Server's setup has been running in the guest since %s", in.clock(s.Value[0].Created))
-	case !s.Known() && (in.Rung.Kind() == config.OnService || guestAnswers):
+	case !s.Known() && needsAnswer:
 		return hold(reasonUnreadable, in.retrySoon(), "cannot read whether SQL Server's setup is running: %s", s.Why())
 	case !s.Known(): // the rung is for a guest that does not answer, or it moves the VM without interrupting it
 		return pass("the guest does not report whether SQL Server's setup is running")
 	}
 	return pass("SQL Server's setup is not running")
+}
+
+// mayOnlyBeSlow reports whether the guest has accepted the connection, and was late for the first time. The next reading gets more time.
+func (in *Input) mayOnlyBeSlow(snap *evidence.Snapshot) bool {
+	if in.class().Silent || snap.Setup.Failure != dial.QueryTimeout {
+		return false
+	}
+	n := len(in.Snapshots)
+	return n < 2 || in.Snapshots[n-2].Setup.Failure != dial.QueryTimeout
 }

@@ -653,3 +653,12 @@
     - {at: 1m8.796s, kind: full, vm: SQL03, instance: MSSQLSERVER, what: full, for: 3m45.071s}
     - {at: 2m30.922s, kind: fault, vm: SQL04, instance: MSSQLSERVER, what: host-power-off}
     - {at: 4m16.398s, kind: ack}
+- name: a slow guest counted as one that does not answer, and hid a setup
+  variant: quick
+  seed: 1798503850573004637
+  quirks: [load-of-host]
+  paced: true
+  ops:
+    - {at: 17.24s, kind: fault, vm: SQL02, instance: MSSQLSERVER, what: service-crash}
+    - {at: 34.839s, kind: setup, vm: SQL01, node: HV3, instance: MSSQLSERVER, for: 5m12.588s}
+    - {at: 1m12.115s, kind: hand, vm: SQL01, instance: MSSQLSERVER, what: live_migrate, component: confirmed, for: 25.471s}
