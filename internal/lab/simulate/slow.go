@@ -75,16 +75,20 @@ func (r *run) delay(of evidence.Source) time.Duration {
 	return r.Delay(of)
 }
 
-// correctedLate judges an incident that no longer counts as a failure, without an acknowledgement: SQL Server must serve.
+// correctedLate judges an incident that no longer counts as a failure, without an acknowledgement. SQL Server must serve, or have
+// served when the last reading began.
 func (j *judge) correctedLate(was, now incident.Incident) {
 	of := j.run.partyOf(now.VM.Name, now.Instance)
 	if j.latches[of] != now.ID || !was.Latches || now.Latches || now.Acked {
 		return
 	}
 	delete(j.latches, of)
-	if v := j.run.Model.VM(now.VM.Name); of.service == "" && !slices.ContainsFunc(v.Servers, func(s *model.Server) bool {
-		return s.Up && (now.Instance == evidence.NoInstance || s.Instance == now.Instance)
-	}) {
+	serves := func(s *model.Server) bool {
+		meant := now.Instance == evidence.NoInstance || s.Instance == now.Instance
+		duringReading := j.run.now.Sub(s.Since) <= longestAnswer
+		return meant && (s.Up || duringReading)
+	}
+	if of.service == "" && !slices.ContainsFunc(j.run.Model.VM(now.VM.Name).Servers, serves) {
 		j.run.breaks(latched, "%s no longer counts as a failure, but SQL Server does not serve", now.ID)
 	}
 }

@@ -662,3 +662,15 @@
     - {at: 17.24s, kind: fault, vm: SQL02, instance: MSSQLSERVER, what: service-crash}
     - {at: 34.839s, kind: setup, vm: SQL01, node: HV3, instance: MSSQLSERVER, for: 5m12.588s}
     - {at: 1m12.115s, kind: hand, vm: SQL01, instance: MSSQLSERVER, what: live_migrate, component: confirmed, for: 25.471s}
+- name: the judge expected that a crash during the last reading is known
+  variant: availability groups
+  seed: 1798504177410528157
+  quirks: [query-fails-after-move, dead-guest-spins]
+  paced: true
+  ops:
+    - {at: 3.141s, kind: double, vm: SQL02, node: HV3, instance: MSSQLSERVER, for: 1m25.613s}
+    - {at: 7.123s, kind: fault, vm: SQL02, instance: MSSQLSERVER, what: service-crash}
+    - {at: 35.306s, kind: fate, what: fails}
+    - {at: 35.306s, kind: fault, vm: SQL03, instance: REPORTING, what: service-crash}
+    - {at: 1m15.306s, kind: start, vm: SQL03, instance: REPORTING}
+    - {at: 1m41.53s, kind: fault, vm: SQL03, instance: REPORTING, what: service-crash}
