@@ -29,7 +29,7 @@ type Jumps struct {
 	By   time.Duration `json:"by_ns"`
 	// Ahead is how far the clock has jumped forward and not back again.
 	Ahead time.Duration `json:"ahead_ns,omitempty"`
-	// Behind is how far the clock has jumped back and not forward again. A jump that only undoes one forward does not count.
+	// Behind is how far the clock has jumped back and not forward again. Nothing shows whether such a jump was the error or its correction.
 	Behind time.Duration `json:"behind_ns,omitempty"`
 	// Stored says that the ledger has the record.
 	Stored bool `json:"stored,omitempty"`
@@ -37,9 +37,7 @@ type Jumps struct {
 
 // after is what is known after one more jump.
 func (j Jumps) after(by time.Duration, now time.Time) Jumps {
-	ahead := max(0, j.Ahead+by)
-	undone := max(0, j.Ahead-ahead)
-	return Jumps{Last: now, By: by, Ahead: ahead, Behind: max(0, j.Behind-by-undone), Stored: true}
+	return Jumps{Last: now, By: by, Ahead: max(0, j.Ahead+by), Behind: max(0, j.Behind-by), Stored: true}
 }
 
 // doubtFor is how long after a jump the receiver assumes that its clock may be ahead of the others.
@@ -154,11 +152,14 @@ func (st *stepper) shiftMaintenances(s shift) {
 			m.ID += "J"
 		}
 		by := s.of(m.Since)
+		keptItsDate := by == 0
+		if !keptItsDate && !m.Ended.IsZero() { // its end stays in the past too
+			by = s.of(m.Ended)
+		}
 		m.Since = moved(m.Since, by)
 		m.Until = moved(m.Until, by)
 		m.Ended = moved(m.Ended, by)
 		st.putMaintenance(m)
-		keptItsDate := by == 0
 		if keptItsDate {
 			st.resumeMaintenance(m)
 		}

@@ -44,7 +44,7 @@ func (st *stepper) recallJumps() {
 	}
 }
 
-// newestStored is the last time at which the receiver has run, as far as its brakes and incidents show it.
+// newestStored is the last time at which the receiver has run, as far as its records show it.
 func (st *stepper) newestStored() time.Time {
 	newest := st.s.Jumps.Last
 	for i := range st.s.Incidents.All() {
@@ -55,6 +55,14 @@ func (st *stepper) newestStored() time.Time {
 	}
 	for _, m := range st.s.Maintenances {
 		newest = latest(newest, latest(m.Since, m.Ended))
+	}
+	for _, c := range st.s.Clusters {
+		newest = latest(newest, c.LastStorm)
+		for _, owners := range c.Owners {
+			for _, owner := range owners {
+				newest = latest(newest, owner.Since)
+			}
+		}
 	}
 	return newest
 }

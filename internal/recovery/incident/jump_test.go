@@ -14,6 +14,8 @@ const farAhead = 55 * 24 * time.Hour
 // jump lets the receiver's clock jump.
 func (h *harness) jump(by time.Duration) {
 	h.now = h.now.Add(by)
+	h.polls = incident.NewBackground() // as the driver does
+	h.poll = h.now
 	h.step(incident.ClockJumped{At: incident.At(h.now), By: by})
 	h.step(incident.Ticked{At: incident.At(h.now)})
 }
@@ -146,6 +148,7 @@ func TestAMaintenanceReturnsAfterAStartWithAClockThatWasAhead(t *testing.T) {
 			if m.Before == nil || m.Outcome != nil {
 				t.Errorf("maintenance %+v, want a comparison at its end", m)
 			}
+			w.finish()
 		})
 	}
 }
@@ -159,5 +162,60 @@ func TestAJumpBackResumesNoMaintenanceOfEarlierDays(t *testing.T) {
 	w.jump(-farAhead)
 	if m := w.state.Maintenance("M"); m.Running(w.now) {
 		t.Errorf("it runs again: %+v", m)
+	}
+}
+
+// Windows' time service can set the same wrong time again and again.
+func TestBrakesOutlastASecondJumpBackThatARestartCorrects(t *testing.T) {
+	t.Parallel()
+	w := braked(t)
+	wantPause, wantAction := left(w)
+	for _, by := range []time.Duration{-farAhead, farAhead, -farAhead} {
+		w.jump(by)
+	}
+	w.now = w.now.Add(farAhead)
+	w.boot()
+	if pause, action := left(w); pause != wantPause || action != wantAction {
+		t.Errorf("the pause lasts %s, and the action is %s old; want %s and %s", pause, action, wantPause, wantAction)
+	}
+}
+
+func TestAnOldMaintenanceStaysOverAfterAJumpBack(t *testing.T) {
+	t.Parallel()
+	for name, correction := range map[string]time.Duration{"the clock stays wrong": 0, "a restart corrects the clock": farAhead} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := readyHarness(t)
+			w.maintain(8*time.Hour, "HV1")
+			w.now = w.now.Add(7 * 24 * time.Hour)
+			w.boot()
+			pause := guard.Pause{ID: "day", Cluster: clusterName, Owner: "ada", Reason: "disks", Since: w.now, Expires: w.now.Add(24 * time.Hour)}
+			w.step(incident.PauseSet{At: incident.At(w.now), Pause: pause})
+			w.jump(-farAhead)
+			w.now = w.now.Add(correction)
+			w.boot()
+			if m := w.state.Maintenance("M"); m.Running(w.now) {
+				t.Errorf("it runs again: %+v", m)
+			}
+			if lasts := w.state.Pauses["day"].Expires.Sub(w.now); lasts != 24*time.Hour {
+				t.Errorf("the pause lasts %s, want 24h", lasts)
+			}
+		})
+	}
+}
+
+// The clock was rightly set back. The move of a VM shows that the receiver has run until its restart.
+func TestARestartLeavesAMoveInThePast(t *testing.T) {
+	t.Parallel()
+	w := readyHarness(t)
+	w.jump(-10 * time.Minute)
+	w.advance(15 * time.Minute)
+	w.vms["SQL01"].Owner = "HV3"
+	w.advance(time.Minute)
+	w.boot()
+	for group, owners := range w.state.Clusters[clusterName].Owners {
+		if last := owners[len(owners)-1]; last.Since.After(w.now) {
+			t.Errorf("%s is on %s since %s in the future", group, last.Node, last.Since.Sub(w.now))
+		}
 	}
 }

@@ -269,11 +269,11 @@ func (st *stepper) maintain() {
 			m = st.s.Maintenance(m.ID)
 		}
 		expires := m.Until.Add(keepMaintenance)
-		if len(all)-n > keepMaintenances {
-			expires = m.Until.Add(LongestMaintenance)
-		}
 		if m.Until.Before(st.s.Started) { // the clock may have been ahead at the start
 			expires = latest(expires, st.s.Started.Add(doubtFor))
+		}
+		if len(all)-n > keepMaintenances {
+			expires = m.Until.Add(LongestMaintenance)
 		}
 		switch {
 		case m.Ended.IsZero():

@@ -2,6 +2,7 @@ package incident_test
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -263,5 +264,22 @@ func TestAMaintenanceAlwaysEnds(t *testing.T) {
 	w.step(incident.Ticked{At: incident.At(w.now.Add(25 * time.Hour))}) // until then, the clock may be wrong
 	if m := w.state.Maintenance("M"); m != nil || w.records["maintenance/M"] != nil {
 		t.Errorf("it is kept for months: %+v", m)
+	}
+}
+
+// A start keeps old maintenances for a day, because its clock may be wrong.
+func TestDailyRestartsDoNotLetMaintenancesPileUp(t *testing.T) {
+	t.Parallel()
+	w := readyHarness(t)
+	for day := range 70 {
+		w.step(incident.MaintenanceStarted{
+			At: incident.At(w.now), ID: strconv.Itoa(day), Scope: incident.MaintenanceScope{Cluster: clusterName}, By: "ada", For: time.Hour,
+		})
+		w.now = w.now.Add(23 * time.Hour)
+		w.boot()
+		w.advance(20 * time.Second) // for the outcome
+	}
+	if kept := w.kept("maintenance/"); kept > 55 {
+		t.Errorf("the ledger has %d maintenances, want about 50", kept)
 	}
 }
