@@ -54,6 +54,10 @@ func (s *snapshot) update(turn gateway.Turn, now *snapshot) {
 		switch r.Field {
 		case evidence.FieldLogin:
 			s.login, s.loginKnown = now.login, now.loginKnown
+		case evidence.FieldSiblings:
+			if slices.Contains(now.serving, r.Of) {
+				s.serving = append(s.serving, r.Of)
+			}
 		case evidence.FieldDiagnostics:
 			s.sick, s.failing, s.answered = now.sick, now.failing, now.answered
 		case evidence.FieldService:
@@ -95,13 +99,21 @@ func (j *judge) fresh(e incident.Order, s *snapshot, key string) {
 		if q == actsOn {
 			limit = freshRead
 		}
-		if q.Field == evidence.FieldLogin && s.login == dial.Answered {
+		if s.loggedIn(q) {
 			continue // it can only prevent a command
 		}
 		if age := e.NotAfter.Sub(r.arrives); age > limit || r.needs > longestAnswer {
 			j.run.breaks(asPlanned, "%s: the answer about %s %s took %s, and may be %s old", key, q.Field, q.Of, r.needs, age)
 		}
 	}
+}
+
+// loggedIn reports whether a question was a login that worked.
+func (s *snapshot) loggedIn(q gateway.Question) bool {
+	if q.Field == evidence.FieldSiblings {
+		return slices.Contains(s.serving, q.Of)
+	}
+	return q.Field == evidence.FieldLogin && s.login == dial.Answered
 }
 
 func byName(a, b gateway.Question) int {

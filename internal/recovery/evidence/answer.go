@@ -28,6 +28,9 @@ func (a Answer) Late() bool {
 	return a.Failure == dial.QueryTimeout || a.Failure == dial.LoginTimeout || a.Failure == dial.ProviderHung
 }
 
+// Late reports whether the answer of a reading was late.
+func (r Reading[T]) Late() bool { return Answer{Failure: r.Failure}.Late() }
+
 func (r *Reading[T]) answer(f Field, node string) Answer {
 	return Answer{Field: f, Node: node, At: r.At, Took: r.Took, Failure: r.Failure}
 }

@@ -111,11 +111,19 @@ func (s *Snapshot) Split(field Field, node string) (last Answer, others []Answer
 		case !a.Known() && a.Field != FieldDiagnostics: // a missing health report is evidence as well
 		case a.Field == field && (field != FieldViews || a.Node == node):
 			last, ok = a, true
-		case a.Field != FieldLogin || !s.Login.Value.Up:
+		case !s.loggedIn(a):
 			others = append(others, a)
 		}
 	}
 	return last, others, ok
+}
+
+// loggedIn reports whether an answer is a successful login, to the subject or to another instance.
+func (s *Snapshot) loggedIn(a Answer) bool {
+	if a.Field == FieldSiblings {
+		return s.Siblings[a.Node].Value.Up
+	}
+	return a.Field == FieldLogin && s.Login.Value.Up
 }
 
 // Update replaces the readings that a later turn has made again. A view that fails does not replace one that was known: nodes that do not

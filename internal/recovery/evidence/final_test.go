@@ -72,3 +72,17 @@ func TestUpdateKeepsALoginToAnotherInstance(t *testing.T) {
 		t.Errorf("logins after Update = %+v, want both up", r.Siblings)
 	}
 }
+
+// No later turn replaces that login, so its age would hold the command for ever.
+func TestALoginToAnotherInstanceIsNeverTooOld(t *testing.T) {
+	t.Parallel()
+	began := time.Date(2026, 12, 1, 8, 0, 0, 0, time.UTC)
+	r := Snapshot{
+		Host:     Reading[wmi.VirtualMachine]{At: began},
+		Siblings: map[string]Reading[Login]{"A": {At: began, Value: Login{Up: true}}, "B": {At: began}},
+	}
+	_, others, _ := r.Split(FieldHost, "")
+	if len(others) != 1 || others[0].Node != "B" {
+		t.Errorf("the final check rests on %+v, want only the failed login to B", others)
+	}
+}

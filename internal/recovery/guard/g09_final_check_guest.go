@@ -3,6 +3,7 @@ package guard
 import (
 	"slices"
 
+	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
@@ -62,14 +63,33 @@ func (in *Input) taken(snap *evidence.Snapshot) (Verdict, bool) {
 // ran reports whether the service is running in this class of fault.
 func (in *Input) ran() bool { return in.class().Server == ServerRuns }
 
-// stoppedAgain reports whether somebody has started and stopped the service since the plan was made. It has exit code 0 now. Either it
-// had another code then, or the log has a newer stop.
-func (in *Input) stoppedAgain(snap *evidence.Snapshot) bool {
+// decidedOn is the snapshot from which Hypervigil itself has planned a first command; nil for any other command.
+func (in *Input) decidedOn() *evidence.Snapshot {
 	n := len(in.Snapshots) // the last one is the final check's
 	if in.Begun || in.ByHand != nil || n < 2 {
+		return nil
+	}
+	return in.Snapshots[n-2]
+}
+
+// lacksLog reports whether the final check has to wait for the guest's log. It is still being read, or it has answered for the decision and
+// fails now.
+func (in *Input) lacksLog(snap *evidence.Snapshot) bool {
+	if snap.Stop.Detail == evidence.StillReading {
+		return true
+	}
+	planned := in.decidedOn()
+	failsNow := snap.Stop.Failure != dial.Answered
+	return failsNow && planned != nil && planned.Stop.Known()
+}
+
+// stoppedSincePlan reports whether somebody has started and stopped the service since the plan was made. It has exit code 0 now. Either it
+// had another code then, or the log has a newer stop.
+func (in *Input) stoppedSincePlan(snap *evidence.Snapshot) bool {
+	planned := in.decidedOn()
+	if planned == nil {
 		return false
 	}
-	planned := in.Snapshots[n-2]
 	if planned.Service.Known() && planned.Service.Value.ExitCode != wmi.ExitOK {
 		return true
 	}
@@ -106,10 +126,10 @@ func (in *Input) startable(snap *evidence.Snapshot, cmd remedy.Command) Verdict 
 	switch service.Value.State {
 	case wmi.ServiceStopped:
 		stoppedCleanly := cmd.Service == in.Service && service.Value.ExitCode == wmi.ExitOK && !in.StoppedByUs
-		if stoppedCleanly && (in.ran() || in.stoppedAgain(snap)) {
+		if stoppedCleanly && (in.ran() || in.stoppedSincePlan(snap)) {
 			return refuse(reasonStopped, "somebody stopped service %s since the plan was made", cmd.Service)
 		}
-		if stoppedCleanly && snap.Stop.Detail == evidence.StillReading {
+		if stoppedCleanly && in.lacksLog(snap) {
 			return hold(reasonUnreadable, in.retrySoon(), "somebody may have started and stopped service %s: the guest's event log has not "+
 				"answered yet", cmd.Service)
 		}

@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 )
@@ -32,9 +31,9 @@ func setup(in *Input, snap *evidence.Snapshot) Verdict {
 
 // mayOnlyBeSlow reports whether the guest has accepted the connection, and was late for the first time. The next reading gets more time.
 func (in *Input) mayOnlyBeSlow(snap *evidence.Snapshot) bool {
-	if in.class().Silent || snap.Setup.Failure != dial.QueryTimeout {
+	if in.class().Silent || !snap.Setup.Late() {
 		return false
 	}
 	n := len(in.Snapshots)
-	return n < 2 || in.Snapshots[n-2].Setup.Failure != dial.QueryTimeout
+	return n < 2 || !in.Snapshots[n-2].Setup.Late()
 }

@@ -493,6 +493,8 @@ func TestRevalidate(t *testing.T) {
 			hanging(kill, wmi.ServiceStopped)(in)
 			latest(func(r *evidence.Snapshot) { r.Service.Value.ExitCode = 0 })(in)
 		}, guard.Refuse, "stopped"},
+		{"a failed start, whose log cannot be read again", start, "HV1", failedStart(lost[wmi.Stop](dial.ProviderHung)), guard.Hold, "unreadable"},
+		{"a failed start, whose log is the same", start, "HV1", failedStart(known(wmi.Stop{Cause: wmi.StopFailed})), guard.Pass, ""},
 		{"a process with the same PID and another birth", kill, "HV1", latest(func(r *evidence.Snapshot) { r.Process = known(wmi.Process{ID: 7, Created: now}) }), guard.Refuse, "gone"},
 		{"the owner moved after the first command", start, "HV2", func(in *guard.Input) { in.Begun = true }, guard.Pass, ""},
 		{"the same before a stop", stop, "HV2", func(in *guard.Input) { in.Begun = true }, guard.Refuse, "moved"},
@@ -513,6 +515,17 @@ func TestRevalidate(t *testing.T) {
 				t.Errorf("Revalidate = %s %q (%s), want %s %q", v.Outcome, v.Reason, v.Detail, tt.want, tt.reason)
 			}
 		})
+	}
+}
+
+// failedStart is a service with exit code 0, whose log showed a failed start at the decision. The final check reads this in the log.
+func failedStart(final evidence.Reading[wmi.Stop]) func(*guard.Input) {
+	return func(in *guard.Input) {
+		each(func(r *evidence.Snapshot) {
+			r.Service.Value.ExitCode = wmi.ExitOK
+			r.Stop = known(wmi.Stop{Cause: wmi.StopFailed})
+		})(in)
+		latest(func(r *evidence.Snapshot) { r.Stop = final })(in)
 	}
 }
 
@@ -581,6 +594,28 @@ func TestSetup(t *testing.T) {
 				t.Errorf("%s %s (%s), want %s %s", v.Outcome, v.Reason, v.Detail, tt.want, tt.reason)
 			}
 		})
+	}
+}
+
+// WinRM reports a slow WMI before our own deadline, so a late answer has several forms.
+func TestASlowGuestIsAskedAgainAboutSetup(t *testing.T) {
+	t.Parallel()
+	for _, late := range []dial.Reason{dial.QueryTimeout, dial.ProviderHung, dial.LoginTimeout} {
+		in := passing()
+		in.Subject.Fault = evidence.Hang
+		in.Rung = remedy.ResetVM
+		unanswered := func(r *evidence.Snapshot) {
+			r.Setup = lost[[]wmi.Process](late)
+			r.Dumps.Failure = late
+		}
+		latest(unanswered)(&in)
+		if v := says(t, "G37", in); v.Outcome != guard.Hold {
+			t.Errorf("%s once: %s (%s), want a wait", late, v.Outcome, v.Detail)
+		}
+		each(unanswered)(&in)
+		if v := says(t, "G37", in); v.Outcome != guard.Pass {
+			t.Errorf("%s twice: %s (%s), want a pass", late, v.Outcome, v.Detail)
+		}
 	}
 }
 
