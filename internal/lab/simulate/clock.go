@@ -102,11 +102,14 @@ func (r *run) clockSetBack(by time.Duration) {
 	r.result.reached["clock set back"] = true
 }
 
-// notePlans remembers when the actions of an incident were planned. The judge knows an action by that time, and the time in the ledger can
-// be wrong later. A command that is added to an action has its time.
+// notePlans remembers when the commands of an incident were planned and issued, because the times in the ledger can be wrong later. The judge
+// knows an action by the time of its plan. A command that is added to an action has that time too.
 func (j *judge) notePlans(i incident.Incident) {
 	for _, a := range i.Commands {
 		key := commandID{i.ID, a.Number}
+		if !a.Issued.IsZero() && j.issued[key].IsZero() {
+			j.issued[key] = a.Issued
+		}
 		if _, known := j.plans[key]; known {
 			continue
 		}

@@ -233,10 +233,12 @@ func (j *judge) cutOff(id string, plan time.Time) bool {
 	})
 }
 
-// takesLong reports whether an incident only waits for a move that is queued, or for a command that has taken long, answered or not.
+// takesLong reports whether an incident only waits for a move that is queued, or for a command that has taken long. One without an answer
+// must make progress.
 func (r *run) takesLong(i *incident.Incident) bool {
 	return slices.ContainsFunc(i.Commands, func(a incident.CommandRecord) bool {
-		waits := a.State == incident.Observed || a.State == incident.Unknown
+		progresses := r.judge.sawStart[i.ID] || a.Command.Boots()
+		waits := a.State == incident.Observed || (a.State == incident.Unknown && progresses)
 		return waits && (!a.Queued.IsZero() || r.now.Sub(a.Issued) > min(longAction, a.Command.Limit()))
 	})
 }

@@ -258,7 +258,7 @@ func (r *run) withFailedLogon(i *incident.Incident) []*model.Service {
 		if a.Command.Method != remedy.StartService || a.Issued.IsZero() || s == nil {
 			continue
 		}
-		since := r.judge.plan(i.ID, a).Add(-before)
+		since := r.judge.issued[commandID{i.ID, a.Number}].Add(-before)
 		failed := func(e model.Event) bool {
 			return e.ID == wmi.EventLogonFailed && e.Strings[0] == s.Name && !e.At.Before(since)
 		}

@@ -153,6 +153,9 @@ type judge struct {
 	flying          map[party]int           // commands whose answer the receiver waits for
 	loose           []loose                 // commands that may still take effect, whether the receiver waits or not
 	plans           map[commandID]time.Time // when each action was planned; see plan
+	issued          map[commandID]time.Time // when the judge first saw that each command may leave
+	lastAsked       map[string]time.Time    // by incident: when its newest reading began
+	sawStart        map[string]bool         // incidents with a reading during a start or stop of their service
 	checkedRungs    map[rungBegun]bool
 	checked         map[string]*snapshot // the newest final check of each incident
 	faults          map[string]int       // by VM: those that the cluster may answer with a failover
@@ -176,6 +179,7 @@ func newJudge(r *run) judge {
 	return judge{
 		hands: newHands(), run: r, byPerson: map[*model.Service]time.Time{}, owners: newOwners(r), flights: map[commandID]flight{},
 		pauses: map[string]guard.Pause{}, latches: map[party]string{}, plans: map[commandID]time.Time{},
+		issued: map[commandID]time.Time{}, lastAsked: map[string]time.Time{}, sawStart: map[string]bool{},
 		keys: map[string]bool{}, flying: map[party]int{}, checkedRungs: map[rungBegun]bool{}, checked: map[string]*snapshot{},
 		hand: map[string]int{}, shown: map[faultOf]span{}, seenEarly: map[evidence.Subject]span{}, faults: map[string]int{},
 		paused: map[string]time.Time{}, interrupted: map[string]time.Time{}, witnessed: map[string]harms{},
@@ -364,6 +368,10 @@ func (j *judge) looked(e incident.ReadDone, old *incident.State, s *step) {
 	i, open := s.next.Incidents.Get(e.Incident)
 	if !ok || !open {
 		return
+	}
+	j.lastAsked[i.ID] = snap.asked
+	if snap.purpose == incident.Await && snap.starts() {
+		j.sawStart[i.ID] = true
 	}
 	j.diedAtWork(i.VM, i.Instance, snap)
 	at := time.Time(e.At) // the step's own time; time passes while its records are written

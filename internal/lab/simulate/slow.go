@@ -85,7 +85,7 @@ func (j *judge) correctedLate(was, now incident.Incident) {
 	delete(j.latches, of)
 	serves := func(s *model.Server) bool {
 		meant := now.Instance == evidence.NoInstance || s.Instance == now.Instance
-		duringReading := j.run.now.Sub(s.Since) <= longestAnswer
+		duringReading := !s.Since.Before(j.lastAsked[now.ID])
 		return meant && (s.Up || duringReading)
 	}
 	if of.service == "" && !slices.ContainsFunc(j.run.Model.VM(now.VM.Name).Servers, serves) {

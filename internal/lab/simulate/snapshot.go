@@ -85,6 +85,13 @@ func (s *snapshot) dead() bool {
 	return (s.login == dial.Refused || s.login == dial.TCPTimeout && s.guestKnown) && (s.state == wmi.ServiceStopped || s.pid == 0)
 }
 
+// starts reports whether the service is on its way up or down, or runs and accepts no login yet.
+func (s *snapshot) starts() bool {
+	pending := s.state == wmi.ServiceStartPending || s.state == wmi.ServiceStopPending
+	upgrades := s.state == wmi.ServiceRunning && s.login != dial.Answered
+	return pending || upgrades
+}
+
 // shows reports whether the fault of a class was real.
 func (s *snapshot) shows(f evidence.Fault) bool {
 	switch f { // the others are shown by a dead service, or by nothing
