@@ -218,6 +218,9 @@ func (in *Input) stuck(p wmi.Process) bool {
 	same := func(was wmi.Process) bool {
 		return was.ID == p.ID && was.Created.Equal(p.Created) && was.Done == p.Done
 	}
+	if slices.ContainsFunc(in.StuckDumps, same) {
+		return true
+	}
 	return slices.ContainsFunc(in.Snapshots, func(r *evidence.Snapshot) bool {
 		return newest.Sub(r.Started) >= dumpStuck && slices.ContainsFunc(r.Dumps.Value, same)
 	})

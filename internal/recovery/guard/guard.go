@@ -147,6 +147,8 @@ type Input struct {
 	Begun bool
 	// Planned is when the present rung was decided. Only the final check has it.
 	Planned time.Time
+	// StuckDumps are the SqlDumper.exe that did nothing any more at that time. Only the final check has them.
+	StuckDumps []wmi.Process
 
 	// Opened is when the incident was opened; StartsAt is when the alert began, according to Alertmanager.
 	Opened   time.Time

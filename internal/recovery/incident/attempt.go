@@ -76,6 +76,7 @@ func (st *stepper) plan(i *Incident, in *guard.Input, snap *evidence.Snapshot, p
 	if i.GroupBefore.Name == "" {
 		i.GroupBefore, _, _ = snap.Group(in.Group)
 	}
+	i.StuckDumps = snap.Dumps.Value
 	i.Plan = nil
 	to := ""
 	for _, c := range cmds {

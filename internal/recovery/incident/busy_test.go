@@ -1,6 +1,8 @@
 package incident_test
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -40,5 +42,21 @@ func TestABackupThatDoesNotEndIsAPersons(t *testing.T) {
 	w.advance(5 * time.Minute)
 	if i := w.only("SQL01", evidence.Hang); len(w.commands) > 0 || i.Phase != incident.Escalated {
 		t.Errorf("%d commands, phase %s after an hour; want none, escalated: %s", len(w.commands), i.Phase, i.Summary)
+	}
+}
+
+// The readings during the stop of Agent do not look at the dump.
+func TestAStuckDumpStaysStuckWhileAgentStops(t *testing.T) {
+	t.Parallel()
+	w := readyHarness(t)
+	guest := w.vms["SQL01"]
+	guest.At.Dump = w.now
+	guest.agent.Clings = true
+	w.hang("SQL01")
+	w.advance(18 * time.Minute)
+	i := w.only("SQL01", evidence.Hang)
+	interrupted := slices.ContainsFunc(i.Timeline, func(e incident.Entry) bool { return strings.Contains(e.Detail, "may still make progress") })
+	if len(w.commands) < 2 || interrupted {
+		t.Errorf("commands %q, interrupted: %t; want the whole action at once: %s", w.methods(), interrupted, i.Summary)
 	}
 }

@@ -228,6 +228,8 @@ type Checks struct {
 	StopEvent       guard.StopEvent `json:"stop_word,omitzero"`
 	// Confirmed says that the fault was confirmed, and that no reading has spoken against it since.
 	Confirmed bool `json:"confirmed,omitempty"`
+	// StuckDumps are the SqlDumper.exe that did not hold the plan back, because they did nothing any more (G35).
+	StuckDumps []wmi.Process `json:"-"`
 	// Deliberate remembers that G31 saw a deliberate stop, until SQL Server fails after another start.
 	Deliberate bool `json:"deliberate,omitempty"`
 }

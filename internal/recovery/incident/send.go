@@ -79,6 +79,7 @@ func (st *stepper) finalInput(i *Incident, r *CommandRecord) *guard.Input {
 	in.Service = cmp.Or(st.serviceOf(i, r.Command), in.Service)
 	in.Rung = r.Rung
 	in.Planned = r.Planned
+	in.StuckDumps = i.StuckDumps
 	in.StoppedByUs = slices.Contains(i.stopped(), in.Service) || len(i.triesBefore(r)) > 0
 	in.Begun = i.underway()
 	i.inFlight(in, r)
@@ -110,8 +111,8 @@ func (st *stepper) send(i *Incident, snap *evidence.Snapshot, lab evidence.Readi
 			snap.Self = r.Self
 		}
 	}
-	in.Snapshots = append(slices.Clip(i.Snapshots), snap) // the earlier ones show whether a dump makes progress
-	if len(in.RelaxedLimits) > 0 {                        // otherwise the nodes were not asked, and the newest sample counts
+	in.Snapshots = append(slices.Clip(i.Snapshots), snap)
+	if len(in.RelaxedLimits) > 0 { // otherwise the nodes were not asked, and the newest sample counts
 		in.Lab = lab.Known() && lab.Value
 	}
 	v := guard.Revalidate(*in, a.Command, a.Owner)

@@ -674,3 +674,11 @@
     - {at: 35.306s, kind: fault, vm: SQL03, instance: REPORTING, what: service-crash}
     - {at: 1m15.306s, kind: start, vm: SQL03, instance: REPORTING}
     - {at: 1m41.53s, kind: fault, vm: SQL03, instance: REPORTING, what: service-crash}
+- name: a stuck dump counted as new work, because Agent took long to stop
+  variant: firewalls in stealth mode
+  seed: 1798513783781911417
+  paced: true
+  ops:
+    - {at: 4.33s, kind: fault, vm: SQL03, instance: REPORTING, what: vm-at-work, component: dump, for: 16m15.752s}
+    - {at: 1m0.354s, kind: fault, vm: SQL03, instance: REPORTING, what: sql-hang}
+    - {at: 19m51.737s, kind: ack}
