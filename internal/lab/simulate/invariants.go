@@ -373,6 +373,7 @@ func (j *judge) looked(e incident.ReadDone, old *incident.State, s *step) {
 	if snap.purpose == incident.Await && snap.starts() {
 		j.sawStart[i.ID] = true
 	}
+	snap.storm = snap.storm && snap.sweep.stormy(old, &i) // another VM may have been left to an operator during the reading
 	j.diedAtWork(i.VM, i.Instance, snap)
 	at := time.Time(e.At) // the step's own time; time passes while its records are written
 	plan := planned(i, at)

@@ -5,7 +5,6 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
-	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/lab/simulate/gateway"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
@@ -75,6 +74,7 @@ type snapshot struct {
 	volumeBackup              bool
 	lab                       bool
 	storm                     bool
+	sweep                     sweep
 	bound                     bool
 	silent                    bool // the VM's own guest does not answer, whatever is at its address
 }
@@ -201,7 +201,8 @@ func (r *run) snapshot(e incident.Read, turn gateway.Turn) *snapshot {
 	}
 	r.seeViews(s, v, turn)
 	i, _ := r.state.Incidents.Get(e.Incident)
-	s.storm = r.stormy(vm, i.Alert.StartsAt)
+	s.sweep = r.sweep(vm, i.Alert.StartsAt)
+	s.storm = s.sweep.stormy(&r.state, &i)
 	return s
 }
 
@@ -252,54 +253,4 @@ func hasQuorum(v wmi.View) bool {
 		}
 	}
 	return 2*present > all
-}
-
-// stormy reports a storm as G17 defines it: at least three failed VMs that are more than 30 % of the monitored ones, this VM
-// included, or an unreachable control address. VMs that are down on purpose do not count, unless fewer than half of all work.
-func (r *run) stormy(vm *config.VirtualMachine, began time.Time) bool {
-	if r.is(opControls, "") || r.is(opCut, "") {
-		return true
-	}
-	sick, stopped, watched := 0, 0, 0
-	for _, o := range r.Config.Clusters[0].VirtualMachines {
-		if len(o.SQLServers) == 0 || o.Name != vm.Name && r.leftToOperator(o.Name, began) {
-			continue
-		}
-		watched++
-		switch {
-		case o.Name != vm.Name && r.Connects(o) != dial.Answered && r.stoppedOnPurpose(o):
-			stopped++
-		case o.Name == vm.Name || r.Connects(o) != dial.Answered || r.alarmed(o.Name, began):
-			sick++
-		}
-	}
-	if 2*(watched-sick-stopped) < watched {
-		sick += stopped
-	} else {
-		watched -= stopped
-	}
-	return sick >= 3 && sick*100 > 30*watched
-}
-
-// leftToOperator reports whether a VM had a fault more than two minutes before another one, and Hypervigil leaves it to an operator.
-func (r *run) leftToOperator(vm string, before time.Time) bool {
-	for i := range r.state.Incidents.Open() {
-		left := i.Phase == incident.Proposed || i.Phase == incident.Reported || i.Phase == incident.Refused || i.Phase == incident.Escalated && i.HeldBy == ""
-		if i.VM.Name == vm && left && !i.Fault.OfService() && before.Sub(i.OpenedAt) > 2*time.Minute {
-			return true
-		}
-	}
-	return false
-}
-
-// stoppedOnPurpose reports whether a person stopped every SQL Server of a VM, and none has run since.
-func (r *run) stoppedOnPurpose(vm *config.VirtualMachine) bool {
-	at := r.Leads(vm.Name)
-	for _, q := range vm.SQLServers {
-		s := at.Service(q.ServiceName())
-		if s == nil || s.State != wmi.ServiceStopped || !r.judge.byPerson[s].After(s.Created) {
-			return false
-		}
-	}
-	return len(vm.SQLServers) > 0
 }

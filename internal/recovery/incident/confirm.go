@@ -72,7 +72,8 @@ func (st *stepper) input(i *Incident) *guard.Input {
 		return st.otherVMAlerting(evidence.VM{Cluster: i.Cluster, Name: vm}, i.Alert.StartsAt)
 	}
 	in.LeftToOperator = func(vm string) bool {
-		return st.leftToOperator(evidence.VM{Cluster: i.Cluster, Name: vm}, i.Alert.StartsAt)
+		began := earliest(i.Alert.StartsAt, i.OpenedAt) // the clock of Prometheus may be ahead
+		return st.leftToOperator(evidence.VM{Cluster: i.Cluster, Name: vm}, began)
 	}
 	in.StoppedOnPurpose = func(vm string) bool { return st.stoppedOnPurpose(evidence.VM{Cluster: i.Cluster, Name: vm}) }
 	in.Approvers = st.approvers()

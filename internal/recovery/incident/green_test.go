@@ -1,6 +1,7 @@
 package incident_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -110,6 +111,25 @@ func TestWhatWaitsForAnOperatorIsNoStorm(t *testing.T) {
 		if got := len(w.methods()); got != tt.sent {
 			t.Errorf("%s: commands %q, want %d; %s", name, w.methods(), tt.sent, w.only("SQL01", evidence.Service).Summary)
 		}
+	}
+}
+
+// An alert from a Prometheus whose clock is ahead must not make the faults of the same minute look old.
+func TestAnAlertFromTheFutureHidesNoStorm(t *testing.T) {
+	t.Parallel()
+	w := newHarness(t, actPolicy+"      ladders: {guest: [], service: [restart_service]}\n")
+	w.warm()
+	for _, vm := range []string{"SQL02", "SQL03"} {
+		w.inject(model.Request{Fault: model.GuestCrash, VM: vm})
+		w.fire(vm, evidence.Guest)
+	}
+	w.advance(time.Minute)
+	w.kill("SQL01")
+	w.alert("SQL01", true)
+	w.notify("SQL01", evidence.Service, "MSSQLSERVER", true, w.now.Add(3*time.Minute))
+	w.advance(20 * time.Second)
+	if g17 := verdict(w.only("SQL01", evidence.Service), "G17"); !strings.Contains(g17.Detail, "fail at once") {
+		t.Errorf("G17 = %s %q (%s), want a storm", g17.Outcome, g17.Reason, g17.Detail)
 	}
 }
 

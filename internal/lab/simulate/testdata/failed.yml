@@ -682,3 +682,15 @@
     - {at: 4.33s, kind: fault, vm: SQL03, instance: REPORTING, what: vm-at-work, component: dump, for: 16m15.752s}
     - {at: 1m0.354s, kind: fault, vm: SQL03, instance: REPORTING, what: sql-hang}
     - {at: 19m51.737s, kind: ack}
+- name: an alert from the future made a fault of the same minute look old
+  variant: weaker limits elsewhere
+  seed: 1798513933917127537
+  quirks: [generic-move-error, query-fails-after-move, parameters-stall]
+  paced: true
+  ops:
+    - {at: 2m53.81s, kind: skew, vm: SQL03, node: HV1, instance: REPORTING, for: 2m40.827s}
+    - {at: 4m57.211s, kind: fault, what: domain-down, component: exit-0, for: 2m23.233s}
+    - {at: 4m58.211s, kind: fault, vm: SQL02, instance: MSSQLSERVER, what: service-crash}
+    - {at: 5m0.209s, kind: fault, vm: SQL04, what: guest-restart}
+    - {at: 5m4.187s, kind: fault, vm: SQL01, what: guest-restart}
+    - {at: 8m21.444s, kind: ack}
