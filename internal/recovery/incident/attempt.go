@@ -347,9 +347,7 @@ func (st *stepper) failed(i *Incident) {
 	if st.leftDown(i) {
 		why += ". Hypervigil may have terminated SQL Server, and could not start it"
 	}
-	if down := i.stopped(); len(down) > 0 {
-		why += ". It also stopped " + strings.Join(down, ", ") + ", which did not start again"
-	}
+	why += i.stillStopped()
 	i.endAttempt(st.now, false)
 	if cause != remedy.Unread && cause != remedy.NoDomain {
 		i.latch()
@@ -361,6 +359,16 @@ func (st *stepper) failed(i *Incident) {
 		return
 	}
 	st.escalate(i, why)
+}
+
+// stillStopped is a sentence to append about the services that our commands have left stopped; empty if there are none. They look as if they
+// were stopped on purpose, so no other page names them.
+func (i *Incident) stillStopped() string {
+	down := i.stopped()
+	if len(down) == 0 {
+		return ""
+	}
+	return ". Hypervigil also stopped " + strings.Join(down, ", ") + ", which did not start again"
 }
 
 // latch turns automatic recovery of the VM off until an operator acknowledges the failure (G14). An operator who started the

@@ -90,3 +90,23 @@ func TestWhatWouldNotStopIsBroughtBackAfterAFailure(t *testing.T) {
 		t.Errorf("%s, want it escalated with the cause: %s", i.Phase, i.Summary)
 	}
 }
+
+// Agent looks as if it was stopped on purpose, so only this page can name it.
+func TestThePageAboutARelapseNamesWhatIsStillStopped(t *testing.T) {
+	t.Parallel()
+	w := readyHarness(t)
+	m := w.vms["SQL01"]
+	w.stall("SQL01")
+	w.refuse = map[remedy.Method]remedy.Result{remedy.StopService: {Sent: true, Answered: true}}
+	w.fire("SQL01", evidence.Hang)
+	w.issue(1)
+	m.agent.State = wmi.ServiceStopPending
+	for w.only("SQL01", evidence.Hang).Phase == incident.Acting {
+		w.advance(100 * time.Millisecond)
+	}
+	w.kill("SQL01")
+	w.advance(time.Minute)
+	if i := w.only("SQL01", evidence.Hang); i.Phase != incident.Escalated || !strings.Contains(i.Summary, "also stopped SQLSERVERAGENT") {
+		t.Errorf("%s: %s; want a page that names Agent", i.Phase, i.Summary)
+	}
+}

@@ -166,13 +166,13 @@ func (st *stepper) giveUp(i *Incident, why string) {
 		i.endAttempt(st.now, false)
 		i.latch()
 	}
-	st.escalate(i, why)
+	st.escalate(i, why+i.stillStopped())
 }
 
 // leave calls an operator although our commands did not fail: nothing is latched.
 func (st *stepper) leave(i *Incident, why string) {
 	i.endAttempt(st.now, false)
-	st.escalate(i, why)
+	st.escalate(i, why+i.stillStopped())
 }
 
 // unproven calls an operator if SQL Server accepts logins but is not as before. While nothing waits for this incident, it

@@ -694,3 +694,13 @@
     - {at: 5m0.209s, kind: fault, vm: SQL04, what: guest-restart}
     - {at: 5m4.187s, kind: fault, vm: SQL01, what: guest-restart}
     - {at: 8m21.444s, kind: ack}
+- name: the page about a relapse did not say that Agent was still stopped
+  variant: services with default limits
+  seed: 1798514234133719647
+  quirks: [generic-move-error]
+  paced: true
+  ops:
+    - {at: 10.275s, kind: service, vm: SQL01, instance: W3SVC, what: needs-sql}
+    - {at: 11.963s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: sql-hang}
+    - {at: 1m13.927s, kind: setup, vm: SQL01, node: HV1, instance: MSSQLSERVER, for: 1m56.333s}
+    - {at: 2m15.765s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: service-crash, for: 14.829s}
