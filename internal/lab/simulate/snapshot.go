@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"slices"
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
@@ -210,9 +211,12 @@ func (r *run) snapshot(e incident.Read, turn gateway.Turn) *snapshot {
 const quickView = time.Second
 
 // seeViews records whether the cluster is whole. A node that is cut off and does not answer in time looks like one that is down, so that
-// the majority may act without it. But nothing may happen to a VM on that node, whoever answers.
+// the majority may act without it. But nothing may happen to a VM on that node, unless the node answers and has the majority itself.
 func (r *run) seeViews(s *snapshot, v *model.VM, turn gateway.Turn) {
-	s.split = r.is(opSplit, v.Owner) && r.Model.Node(v.Owner).State != wmi.NodeDown
+	if r.is(opSplit, v.Owner) && r.Model.Node(v.Owner).State != wmi.NodeDown {
+		isMajority := viewArrives(turn, v.Owner) && hasQuorum(r.View(v.Owner, v.Group))
+		s.split = !isMajority
+	}
 	first := ""
 	for _, by := range r.spec.Nodes {
 		if r.Silent(by) || !r.Model.Node(by).Clustering {
@@ -231,6 +235,13 @@ func (r *run) seeViews(s *snapshot, v *model.VM, turn gateway.Turn) {
 			s.split = s.split || r.NodeState(by, n) != r.NodeState(first, n)
 		}
 	}
+}
+
+// viewArrives reports whether the receiver gets the view of a node.
+func viewArrives(turn gateway.Turn, node string) bool {
+	return slices.ContainsFunc(turn.Replies, func(r gateway.Reply) bool {
+		return r.Question == gateway.Question{Field: evidence.FieldViews, Of: node} && r.Arrives
+	})
 }
 
 // slowOrFailing reports whether a node that can be reached needs long for its view, or answers with an error of its own.

@@ -704,3 +704,16 @@
     - {at: 11.963s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: sql-hang}
     - {at: 1m13.927s, kind: setup, vm: SQL01, node: HV1, instance: MSSQLSERVER, for: 1m56.333s}
     - {at: 2m15.765s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: service-crash, for: 14.829s}
+- name: the judge took the last node that was up for one that is cut off
+  variant: quick
+  seed: 1798514234133830367
+  quirks: [generic-move-error]
+  paced: true
+  ops:
+    - {at: 1m7.903s, kind: fault, vm: SQL03, instance: MSSQLSERVER, what: service-crash}
+    - {at: 1m49.389s, kind: fault, vm: SQL03, instance: MSSQLSERVER, what: service-crash}
+    - {at: 2m19.264s, kind: fault, vm: SQL04, what: host-power-off}
+    - {at: 2m48.892s, kind: fault, vm: SQL04, what: host-power-off, for: 40s}
+    - {at: 3m20.769s, kind: fault, vm: SQL04, what: host-power-off, for: 40s}
+    - {at: 3m55.613s, kind: split, vm: SQL03, node: HV3, instance: REPORTING, for: 17.961s}
+    - {at: 3m55.613s, kind: hand, vm: SQL03, instance: MSSQLSERVER, what: reset_vm, component: confirmed, for: 27.153s}
