@@ -101,22 +101,6 @@ type faultOf struct {
 	class    evidence.Fault
 }
 
-// alarmed reports whether the receiver knew, within five minutes of a time, of a hang or an internal error in a VM that still
-// accepts connections.
-func (r *run) alarmed(vm string, about time.Time) bool {
-	return slices.ContainsFunc(r.alerts.list, func(a *alert) bool {
-		if a.Name != vm || a.Fault != evidence.Hang && a.Fault != evidence.Internal || a.startsAt.IsZero() || !a.cleared.IsZero() {
-			return false
-		}
-		for i := range r.state.Incidents.Open() {
-			if alerted(i) == a.Subject && i.Alert.Firing && i.Alert.StartsAt.Sub(about).Abs() <= 5*time.Minute {
-				return true
-			}
-		}
-		return false
-	})
-}
-
 // sent is one command that may have left the receiver.
 type sent struct {
 	vm       evidence.VM
@@ -373,7 +357,7 @@ func (j *judge) looked(e incident.ReadDone, old *incident.State, s *step) {
 	if snap.purpose == incident.Await && snap.starts() {
 		j.sawStart[i.ID] = true
 	}
-	snap.storm = snap.storm && snap.sweep.stormy(old, &i) // another VM may have been left to an operator during the reading
+	snap.storm = snap.storm && snap.sweep.stormy(old, &i) // other incidents count as they are at the decision
 	j.diedAtWork(i.VM, i.Instance, snap)
 	at := time.Time(e.At) // the step's own time; time passes while its records are written
 	plan := planned(i, at)

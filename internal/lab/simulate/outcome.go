@@ -161,7 +161,7 @@ func (r *run) waitsRightly(i incident.Incident) bool {
 	case i.Fault.OfService() && r.serviceWaits(i, d.Reason):
 		return true
 	case d.Means(guard.Storm):
-		return r.sweep(vm, i.Alert.StartsAt).stormy(&r.state, &i)
+		return r.sweep(vm).stormy(&r.state, &i)
 	case d.Means(guard.NoAlert):
 		a := r.alerts.find(alerted(i))
 		return a == nil || a.startsAt.IsZero()

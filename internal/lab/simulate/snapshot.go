@@ -202,7 +202,7 @@ func (r *run) snapshot(e incident.Read, turn gateway.Turn) *snapshot {
 	}
 	r.seeViews(s, v, turn)
 	i, _ := r.state.Incidents.Get(e.Incident)
-	s.sweep = r.sweep(vm, i.Alert.StartsAt)
+	s.sweep = r.sweep(vm)
 	s.storm = s.sweep.stormy(&r.state, &i)
 	return s
 }

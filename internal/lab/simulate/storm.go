@@ -1,11 +1,13 @@
 package simulate
 
 import (
+	"slices"
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/config"
+	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 )
 
@@ -19,10 +21,12 @@ type sweptVM struct {
 	name    string
 	stopped bool // on purpose
 	sick    bool
+	// alerts are the active ones about a hang or an internal error. Such a SQL Server still accepts connections.
+	alerts []evidence.Subject
 }
 
-// sweep looks at all VMs for the fault of one, whose alert began at a time.
-func (r *run) sweep(vm *config.VirtualMachine, began time.Time) sweep {
+// sweep looks at all VMs for the fault of one.
+func (r *run) sweep(vm *config.VirtualMachine) sweep {
 	s := sweep{cutOff: r.is(opControls, "") || r.is(opCut, "")}
 	for _, o := range r.Config.Clusters[0].VirtualMachines {
 		if len(o.SQLServers) == 0 {
@@ -36,11 +40,39 @@ func (r *run) sweep(vm *config.VirtualMachine, began time.Time) sweep {
 		case refuses && r.stoppedOnPurpose(o):
 			swept.stopped = true
 		default:
-			swept.sick = refuses || r.alarmed(o.Name, began)
+			swept.sick = refuses
+			swept.alerts = r.alarms(o.Name)
 		}
 		s.vms = append(s.vms, swept)
 	}
 	return s
+}
+
+// alarms lists the active alerts about a hang or an internal error in a VM.
+func (r *run) alarms(vm string) []evidence.Subject {
+	var list []evidence.Subject
+	for _, a := range r.alerts.list {
+		active := !a.startsAt.IsZero() && a.cleared.IsZero()
+		stillAccepts := a.Fault == evidence.Hang || a.Fault == evidence.Internal
+		if a.Name == vm && active && stillAccepts {
+			list = append(list, a.Subject)
+		}
+	}
+	return list
+}
+
+// alarmed reports whether the receiver knows one of the VM's alerts as firing, since within five minutes of the alert of an incident.
+func (vm sweptVM) alarmed(state *incident.State, about *incident.Incident) bool {
+	if len(vm.alerts) == 0 {
+		return false
+	}
+	for i := range state.Incidents.Open() {
+		together := i.Alert.StartsAt.Sub(about.Alert.StartsAt).Abs() <= 5*time.Minute
+		if i.Alert.Firing && together && slices.Contains(vm.alerts, alerted(i)) {
+			return true
+		}
+	}
+	return false
 }
 
 // stormy reports a storm as G17 defines it: at least three failed VMs that are more than 30 % of the monitored ones, the incident's own
@@ -58,7 +90,7 @@ func (s sweep) stormy(state *incident.State, i *incident.Incident) bool {
 		if vm.stopped {
 			stopped++
 		}
-		if vm.sick {
+		if vm.sick || vm.alarmed(state, i) {
 			sick++
 		}
 	}

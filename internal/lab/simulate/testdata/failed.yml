@@ -717,3 +717,14 @@
     - {at: 3m20.769s, kind: fault, vm: SQL04, what: host-power-off, for: 40s}
     - {at: 3m55.613s, kind: split, vm: SQL03, node: HV3, instance: REPORTING, for: 17.961s}
     - {at: 3m55.613s, kind: hand, vm: SQL03, instance: MSSQLSERVER, what: reset_vm, component: confirmed, for: 27.153s}
+- name: the judge counted alerts for a storm that ended during the reading
+  variant: old alerts are proposed soon
+  seed: 1798514384252057092
+  paced: true
+  ops:
+    - {at: 6.937s, kind: maintenance, vm: SQL04, what: cluster, for: 2m34.516s}
+    - {at: 6.952s, kind: fault, vm: SQL01, what: sql-hang, for: 52.883s}
+    - {at: 8.204s, kind: fault, vm: SQL03, what: sql-hang, for: 51.063s}
+    - {at: 20.62s, kind: late, vm: SQL04, node: HV3, instance: MSSQLSERVER, for: 28.728s}
+    - {at: 21.367s, kind: fault, vm: SQL04, instance: MSSQLSERVER, what: service-crash}
+    - {at: 49.143s, kind: ack}
