@@ -185,7 +185,7 @@ func (j *judge) plannedByHand(i *incident.Incident, s *snapshot, at time.Time) {
 	if late := at.Sub(time.Time(e.At)); !ok || late > startFor {
 		r.breaks(asRequested, "%s: begins %s after the request", i.ID, late)
 	}
-	j.always(i, s)
+	j.always(i, s, e.Rung)
 	j.begins(i, s, e.Rung)
 	if r.variant.controlled[i.VM.Name].Clustered {
 		r.breaks(oneController, "%s: it belongs to a failover cluster inside the guests", i.ID)

@@ -41,7 +41,7 @@ func (j *judge) policy(vm string) *config.Policy {
 }
 
 // always judges what must be true whenever an action begins, automatically or by hand.
-func (j *judge) always(i *incident.Incident, s *snapshot) {
+func (j *judge) always(i *incident.Incident, s *snapshot, rung remedy.Rung) {
 	r := j.run
 	if r.now.Before(j.started.Add(r.Config.Receiver.HoldOff)) || j.samples < needSamples {
 		r.breaks(holdOff, "%s: %s after the start, %d samples", i.ID, r.now.Sub(j.started), j.samples)
@@ -49,7 +49,8 @@ func (j *judge) always(i *incident.Incident, s *snapshot) {
 	if r.spared(i.VM.Name) {
 		r.breaks(neverTouched, "%s", i.ID)
 	}
-	if s.guestKnown && !s.bound {
+	goesByID := s.nameLate && rung != remedy.RestartService
+	if s.guestKnown && !s.bound && !goesByID {
 		r.breaks(rightMachine, "%s: its addresses lead to another VM", i.ID)
 	}
 	if !s.seen || s.split || s.shortOfVotes || s.status&busyGroup != 0 {
@@ -89,7 +90,7 @@ func (j *judge) decided(i *incident.Incident, s *snapshot, rung remedy.Rung, by 
 	r.result.reached["class "+string(i.Fault)+", decided"] = true
 	p := j.policy(i.VM.Name)
 	began := i.Alert.StartsAt
-	j.always(i, s)
+	j.always(i, s, rung)
 	if by == nil && (i.OpenedAt.Sub(began) > p.Limits.MaxAge || began.Sub(r.now) > maxFuture) {
 		r.breaks(ageLimit, "%s: the alert began %s before the incident", i.ID, i.OpenedAt.Sub(began))
 	}

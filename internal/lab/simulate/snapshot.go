@@ -77,6 +77,7 @@ type snapshot struct {
 	storm                     bool
 	sweep                     sweep
 	bound                     bool
+	nameLate                  bool // the guest at its address does not tell its name in time
 	silent                    bool // the VM's own guest does not answer, whatever is at its address
 }
 
@@ -133,6 +134,7 @@ func (r *run) snapshot(e incident.Read, turn gateway.Turn) *snapshot {
 		work: v.At, bound: at == v, loginKnown: e.Query.Instance == evidence.NoInstance && !r.is(opBlindSQL, vm.Name) ||
 			r.Barred(vm.Name, e.Query.Instance) == dial.Answered,
 	}
+	s.nameLate = isLate(turn, evidence.FieldGuest)
 	s.silent = r.Manner(v) != gateway.Answers
 	s.stay = len(r.judge.stays[v.Name]) - 1
 	if e.Purpose == incident.Send && r.Is(gateway.SlowLogin, vm.Name) {
@@ -214,7 +216,7 @@ const quickView = time.Second
 // the majority may act without it. But nothing may happen to a VM on that node, unless the node answers and has the majority itself.
 func (r *run) seeViews(s *snapshot, v *model.VM, turn gateway.Turn) {
 	if r.is(opSplit, v.Owner) && r.Model.Node(v.Owner).State != wmi.NodeDown {
-		isMajority := viewArrives(turn, v.Owner) && hasQuorum(r.View(v.Owner, v.Group))
+		isMajority := arrives(turn, evidence.FieldViews, v.Owner) && hasQuorum(r.View(v.Owner, v.Group))
 		s.split = !isMajority
 	}
 	first := ""
@@ -237,11 +239,16 @@ func (r *run) seeViews(s *snapshot, v *model.VM, turn gateway.Turn) {
 	}
 }
 
-// viewArrives reports whether the receiver gets the view of a node.
-func viewArrives(turn gateway.Turn, node string) bool {
+// arrives reports whether the receiver gets the answer to a question.
+func arrives(turn gateway.Turn, field evidence.Field, of string) bool {
 	return slices.ContainsFunc(turn.Replies, func(r gateway.Reply) bool {
-		return r.Question == gateway.Question{Field: evidence.FieldViews, Of: node} && r.Arrives
+		return r.Question == gateway.Question{Field: field, Of: of} && r.Arrives
 	})
+}
+
+// isLate reports whether a question was asked, and its answer does not arrive.
+func isLate(turn gateway.Turn, field evidence.Field) bool {
+	return slices.Contains(turn.Query.Fields, field) && !arrives(turn, field, "")
 }
 
 // slowOrFailing reports whether a node that can be reached needs long for its view, or answers with an error of its own.

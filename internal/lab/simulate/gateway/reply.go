@@ -71,6 +71,8 @@ func (f *Fake) replies(q evidence.Query, r *evidence.Snapshot, quick, took time.
 			add(field, "", r.Dependents.Known(), quick)
 		case evidence.FieldRequired:
 			add(field, "", r.Required.Known(), quick)
+		case evidence.FieldGuest:
+			add(field, "", r.Guest.Known(), quick)
 		case evidence.FieldDumps:
 			add(field, "", r.Dumps.Known(), quick)
 		case evidence.FieldSetup:

@@ -728,3 +728,13 @@
     - {at: 20.62s, kind: late, vm: SQL04, node: HV3, instance: MSSQLSERVER, for: 28.728s}
     - {at: 21.367s, kind: fault, vm: SQL04, instance: MSSQLSERVER, what: service-crash}
     - {at: 49.143s, kind: ack}
+- name: the judge expected a name from a guest that did not answer in time
+  variant: from rung to rung
+  seed: 1798514684395511362
+  quirks: [load-of-host]
+  paced: true
+  ops:
+    - {at: 6.637s, kind: stranger, vm: SQL01, node: HV2, instance: MSSQLSERVER, for: 20s, when: PLANNED}
+    - {at: 7.546s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: guest-crash}
+    - {at: 1m43.151s, kind: swap, vm: SQL01, what: SQL04, for: 25.935s}
+    - {at: 1m45.338s, kind: fault, vm: SQL04, what: service-crash}
