@@ -222,6 +222,9 @@ func (st *stepper) unstarted(i *Incident, r *CommandRecord, why string) {
 	r.Outdated = true
 	if times <= decisions || i.ByHand != nil {
 		st.rollback(i, why)
+		if i.Phase == Confirming { // after a longer gap, G8 would start over
+			i.Next = st.now.Add(readEvery)
+		}
 		return
 	}
 	i.dropPlanned(st.now, why)

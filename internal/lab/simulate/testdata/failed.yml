@@ -738,3 +738,12 @@
     - {at: 7.546s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: guest-crash}
     - {at: 1m43.151s, kind: swap, vm: SQL01, what: SQL04, for: 25.935s}
     - {at: 1m45.338s, kind: fault, vm: SQL04, what: service-crash}
+- name: a late final check made the confirmation of a dead guest start over
+  variant: the cluster balances its load
+  seed: 1798514684395549842
+  calm: SQL02
+  calm_fault: guest-crash
+  quirks: [query-fails-after-move]
+  paced: true
+  ops:
+    - {at: 5m13.628s, kind: ack}
