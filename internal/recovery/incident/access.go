@@ -9,7 +9,7 @@ import (
 
 // Access says whether a name, a certificate or an account keeps the receiver from a machine. It is for people: no decision depends on it.
 type Access struct {
-	// Barred is the reason; empty if nothing does. At is when that was last seen, or else when it was repaired.
+	// Barred is the reason; empty if there is none. At is when that was last seen, or else when it was repaired.
 	Barred dial.Reason `json:"barred,omitempty"`
 	At     time.Time   `json:"at,omitzero"`
 }

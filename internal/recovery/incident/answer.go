@@ -43,48 +43,58 @@ func (vm *VM) answered(instance string, a Answer) {
 }
 
 // loggedIn adds a login.
-func (vm *VM) loggedIn(instance string, l evidence.Reading[evidence.Login]) {
-	a := vm.Answers[instance]
-	if instance == evidence.NoInstance || !l.At.After(a.Login.At) {
+func (vm *VM) loggedIn(instance string, login evidence.Reading[evidence.Login]) {
+	answer := vm.Answers[instance]
+	if instance == evidence.NoInstance || !login.At.After(answer.Login.At) {
 		return
 	}
-	a.Login = l
-	a.Login.Value = evidence.Login{Up: l.Value.Up, Reason: l.Value.Reason, ErrorNumber: l.Value.ErrorNumber}
+	answer.Login = login
+	answer.Login.Value = evidence.Login{Up: login.Value.Up, Reason: login.Value.Reason, ErrorNumber: login.Value.ErrorNumber}
 	switch {
-	case l.Known() && l.Value.Up:
-		a.Up, a.Failing = l.At, time.Time{}
-	case a.Failing.IsZero():
-		a.Failing = l.At
+	case login.Known() && login.Value.Up:
+		answer.Up = login.At
+		answer.Failing = time.Time{}
+	case answer.Failing.IsZero():
+		answer.Failing = login.At
 	}
-	if !l.Known() || l.Value.Up {
-		a.Access = a.Access.after(l.At, l.Failure)
+	if !login.Known() || login.Value.Up {
+		answer.Access = answer.Access.after(login.At, login.Failure)
 	}
-	vm.answered(instance, a)
+	vm.answered(instance, answer)
 }
 
 // databases adds the states of an instance's databases. Those that are online may be missing.
 func (vm *VM) databases(instance string, states map[string]string, restores bool, at time.Time) {
 	healthy := vm.Identity.Baseline[instance].Databases
-	a := vm.Answers[instance]
+	answer := vm.Answers[instance]
 	worse := map[string]WorseDatabase{}
 	for name, state := range states {
-		db, known := a.Worse[name]
-		if db.State = state; !known {
+		if state == online {
+			continue
+		}
+		db, wasWorse := answer.Worse[name]
+		db.State = state
+		if !wasWorse {
 			db.Since = at
 		}
-		wanted := state == "RESTORING" && restores || !known && healthy[name] != online || at.Sub(db.Since) > worseFor
-		if state != online && (neverWanted[state] || !wanted) {
+		beingRestored := state == "RESTORING" && restores
+		wasNotOnline := !wasWorse && healthy[name] != online
+		leftThatWay := at.Sub(db.Since) > worseFor
+		wanted := beingRestored || wasNotOnline || leftThatWay
+		if neverWanted[state] || !wanted {
 			worse[name] = db
 		}
 	}
+	notOnline := func(name string) bool { return cmp.Or(states[name], online) != online }
 	switch {
 	case len(worse) > 0:
-		a.DatabasesBack = time.Time{}
-	case len(a.Worse) > 0 && !slices.ContainsFunc(slices.Collect(maps.Keys(a.Worse)), func(name string) bool { return cmp.Or(states[name], online) != online }):
-		a.DatabasesBack = at
+		answer.DatabasesBack = time.Time{}
+	case len(answer.Worse) > 0 && !slices.ContainsFunc(slices.Collect(maps.Keys(answer.Worse)), notOnline):
+		answer.DatabasesBack = at
 	}
-	a.Worse, a.DatabasesAt = worse, at
-	vm.answered(instance, a)
+	answer.Worse = worse
+	answer.DatabasesAt = at
+	vm.answered(instance, answer)
 }
 
 // The states of a database (learn.microsoft.com, "Database states"). Administrators set the others, or a restore does.

@@ -32,7 +32,7 @@ type Offer struct {
 type Approval struct {
 	guard.Approval
 	ID string `json:"id"` // the request's, by which its sender finds the result
-	// Refused is why it was rejected, Void why it expired unused: each one of a fixed set of words, and Why explains it.
+	// Refused is why it was rejected, and Void why it expired unused. Each is one of a fixed set of words, which Why explains.
 	Refused string `json:"refused,omitempty"`
 	Void    string `json:"void,omitempty"`
 	Why     string `json:"why,omitempty"`
@@ -89,13 +89,14 @@ func (st *stepper) offer(i *Incident, in *guard.Input, plan *draft) {
 	if err != nil {
 		return
 	}
-	o := &Offer{Rung: in.Rung, Owner: st.owner(i), Commands: commands, Made: st.now, Expires: st.now.Add(guard.ApprovalFor)}
-	o.Plan = planHash(i, o.Rung, o.Owner, commands)
+	offer := &Offer{Rung: in.Rung, Owner: st.owner(i), Commands: commands, Made: st.now, Expires: st.now.Add(guard.ApprovalFor)}
+	offer.Plan = planHash(i, offer.Rung, offer.Owner, commands)
 	for _, v := range i.proposed() {
-		o.Wanted = append(o.Wanted, v.Asks()...)
+		offer.Wanted = append(offer.Wanted, v.Asks()...)
 	}
-	i.Offer = o
-	st.timeline(i, "offered", fmt.Sprintf("%s, which can be approved until %s", guard.ShortPlan(o.Plan), display.Clock(o.Expires, st.now)))
+	i.Offer = offer
+	until := display.Clock(offer.Expires, st.now)
+	st.timeline(i, "offered", fmt.Sprintf("%s, which can be approved until %s", guard.ShortPlan(offer.Plan), until))
 }
 
 // proposed are the verdicts that need an approval, without that of the approval itself.
@@ -116,7 +117,10 @@ func (i *Incident) approval() *Approval {
 // ApprovedBy is the operator who has approved the next action, while Hypervigil repeats the safety checks before it. Otherwise it is empty.
 func (i *Incident) ApprovedBy() string {
 	a := i.approval()
-	if a == nil || !a.Used.IsZero() || i.Phase != Confirming && i.Phase != Waiting {
+	if a == nil || !a.Used.IsZero() {
+		return ""
+	}
+	if i.Phase != Confirming && i.Phase != Waiting {
 		return ""
 	}
 	if n := len(i.Snapshots); n > 0 && !i.Snapshots[n-1].Started.Before(a.Expires) {
@@ -136,26 +140,27 @@ func (st *stepper) approved(e Approved) {
 		})
 		return
 	}
-	a := Approval{ID: e.ID, Approval: guard.Approval{By: e.By, Plan: e.Plan, At: st.now}}
-	a.Refused, a.Why = st.unapprovable(i, e)
+	request := Approval{ID: e.ID, Approval: guard.Approval{By: e.By, Plan: e.Plan, At: st.now}}
+	request.Refused, request.Why = st.unapprovable(i, e)
 	if len(i.Approvals) >= keepApprovals {
 		i.Approvals = slices.Delete(i.Approvals, 0, 1)
 	}
-	if a.Refused != "" {
-		i.Approvals = append(i.Approvals, a)
-		st.aboutPlan(i, "approval refused", e.By+" did not approve plan ", e.Plan, ": "+a.Why)
-		st.refusal(i, guard.Verdict{Guard: "G23", Outcome: guard.Refuse, Reason: a.Refused, Detail: a.Why})
-		if a.Refused == "late" {
-			i.Asked, i.Next = "", st.now
+	if request.Refused != "" {
+		i.Approvals = append(i.Approvals, request)
+		st.aboutPlan(i, "approval refused", e.By+" did not approve plan ", e.Plan, ": "+request.Why)
+		st.refusal(i, guard.Verdict{Guard: "G23", Outcome: guard.Refuse, Reason: request.Refused, Detail: request.Why})
+		if request.Refused == "late" {
+			i.readAfresh(st.now)
 			st.setPhase(i, Confirming, "The offered plan is too old to be approved. Making a new one")
 		}
 		return
 	}
 	i.Rejected = nil
-	a.Expires, a.For = st.now.Add(guard.ApprovalFor), i.Offer.Wanted
-	i.Approvals = append(i.Approvals, a)
-	i.Asked, i.Next = "", st.now
-	st.aboutPlan(i, "approved", e.By+" approved plan ", e.Plan, "; it must start before "+display.Clock(a.Expires, st.now))
+	request.Expires = st.now.Add(guard.ApprovalFor)
+	request.For = i.Offer.Wanted
+	i.Approvals = append(i.Approvals, request)
+	i.readAfresh(st.now)
+	st.aboutPlan(i, "approved", e.By+" approved plan ", e.Plan, "; it must start before "+display.Clock(request.Expires, st.now))
 	st.setPhase(i, Confirming, fmt.Sprintf("Approved by %s. Running the safety checks again", e.By))
 }
 
@@ -192,8 +197,12 @@ func (st *stepper) approvers() []string {
 // endApproval closes an approval that can no longer be used, because its reason is gone or its time is over.
 func (st *stepper) endApproval(i *Incident) {
 	v, missing := guard.Find(i.Verdicts, guard.Unapproved)
-	if a := i.approval(); missing && a != nil && a.Used.IsZero() {
-		a.Void, a.Why = v.Reason, v.Detail
+	if !missing {
+		return
+	}
+	if a := i.approval(); a != nil && a.Used.IsZero() {
+		a.Void = v.Reason
+		a.Why = v.Detail
 		i.Offers++
 		st.timeline(i, "approval void", v.Detail)
 	}
@@ -205,8 +214,9 @@ func (st *stepper) useApproval(i *Incident, a *Approval, plan string) string {
 		return ""
 	}
 	if !st.now.Before(a.Expires) {
-		// Neither its reason nor its time remains: the rung begins without it.
-		a.Void, a.Why = "approval_expired", "it expired at "+display.Clock(a.Expires, st.now)
+		// The approval has expired, and no safety check needs it any more. The rung begins without it.
+		a.Void = "approval_expired"
+		a.Why = "it expired at " + display.Clock(a.Expires, st.now)
 		return ""
 	}
 	a.Used = st.now
@@ -224,18 +234,18 @@ func (i *Incident) returnApproval(planned time.Time) {
 	i.Offers--
 }
 
-// inFlight gives the guards the approval under which the action's rung began, what it was needed for, and when a move of the
-// rung ended.
+// inFlight tells the guards about the running rung: the approval under which it began, what needed that approval, and when its move
+// ended.
 func (i *Incident) inFlight(in *guard.Input, r *CommandRecord) {
 	in.Proposed = append(in.Proposed, i.proposed()...)
-	for _, b := range i.present() {
-		if b.Command.Method == remedy.MoveGroup && b.State == Verified && b.left() {
-			in.Moved = b.Ended
+	for _, command := range i.present() {
+		if command.Command.Method == remedy.MoveGroup && command.State == Verified && command.left() {
+			in.Moved = command.Ended
 		}
 	}
-	if by := i.approval(); by != nil && by.Used.Equal(r.Planned) {
-		in.Approval = by.Approval
+	if approval := i.approval(); approval != nil && approval.Used.Equal(r.Planned) {
+		in.Approval = approval.Approval
 		in.Approval.Used = time.Time{}
-		in.Plan = func() string { return by.Plan }
+		in.Plan = func() string { return approval.Plan }
 	}
 }

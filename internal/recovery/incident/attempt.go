@@ -14,7 +14,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 )
 
-// attempt is the one in progress; nil if there is none.
+// attempt is the attempt in progress; nil if there is none.
 func (i *Incident) attempt() *guard.Attempt {
 	if n := len(i.Attempts); n > 0 && i.Attempts[n-1].Ended.IsZero() {
 		return &i.Attempts[n-1]
@@ -26,7 +26,10 @@ func (i *Incident) attempt() *guard.Attempt {
 func (i *Incident) past() []guard.Attempt {
 	list := make([]guard.Attempt, len(i.Attempts))
 	for n, a := range i.Attempts {
-		a.VM, a.Instance, a.Incident, a.OfService = i.VM, i.Instance, i.ID, i.Fault.OfService()
+		a.VM = i.VM
+		a.Instance = i.Instance
+		a.Incident = i.ID
+		a.OfService = i.Fault.OfService()
 		list[n] = a
 		if i.ByHand != nil {
 			list[n].ByHand = i.ByHand.By
@@ -37,13 +40,16 @@ func (i *Incident) past() []guard.Attempt {
 
 // counts reports whether the incident still matters to others: by an attempt of the last day, or by its latch.
 func (i *Incident) counts(now time.Time) bool {
-	return i.Latches || slices.ContainsFunc(i.Attempts, func(a guard.Attempt) bool { return a.Ended.IsZero() || now.Sub(a.Started) < keepPast })
+	recent := func(a guard.Attempt) bool { return a.Ended.IsZero() || now.Sub(a.Started) < keepPast }
+	return i.Latches || slices.ContainsFunc(i.Attempts, recent)
 }
 
 // endAttempt ends the attempt in progress: cool-downs count from here.
 func (i *Incident) endAttempt(now time.Time, verified bool) {
 	if a := i.attempt(); a != nil {
-		a.Ended, a.Verified, a.Lost = now, verified, !verified && slices.ContainsFunc(i.Commands, CommandRecord.lost)
+		a.Ended = now
+		a.Verified = verified
+		a.Lost = !verified && slices.ContainsFunc(i.Commands, CommandRecord.lost)
 	}
 }
 
@@ -69,9 +75,9 @@ func (st *stepper) plan(i *Incident, in *guard.Input, snap *evidence.Snapshot, p
 		return
 	}
 	owner := st.owner(i)
-	by := ""
+	approvedBy := ""
 	if a := i.approval(); a != nil {
-		by = st.useApproval(i, a, planHash(i, in.Rung, owner, cmds))
+		approvedBy = st.useApproval(i, a, planHash(i, in.Rung, owner, cmds))
 	}
 	if i.GroupBefore.Name == "" {
 		i.GroupBefore, _, _ = snap.Group(in.Group)
@@ -81,35 +87,38 @@ func (st *stepper) plan(i *Incident, in *guard.Input, snap *evidence.Snapshot, p
 	to := ""
 	for _, c := range cmds {
 		i.Commands = append(i.Commands, CommandRecord{
-			Number: len(i.Commands) + 1, Rung: in.Rung, Command: c, State: Planned, Epoch: st.s.Epoch, Owner: owner, By: by, Planned: st.now,
+			Number: len(i.Commands) + 1, Rung: in.Rung, Command: c, State: Planned, Epoch: st.s.Epoch, Owner: owner, By: approvedBy,
+			Planned: st.now,
 		})
 		i.Plan = append(i.Plan, c.Cmdlet)
 		if c.To != "" {
-			owner, to = c.To, c.To // after a move the group is there
+			to = c.To
+			owner = c.To // after a move the group is there
 		}
 	}
-	st.passed(i, by)
+	st.passed(i, approvedBy)
 	i.Attempts = append(i.Attempts, guard.Attempt{Rung: in.Rung, To: to, Started: st.now})
 	summary := fmt.Sprintf("All safety checks passed. Running %s (%s)", in.Rung, display.Plural(len(cmds), "command"))
-	if by != "" {
-		summary += ", approved by " + by + "."
+	if approvedBy != "" {
+		summary += ", approved by " + approvedBy + "."
 	}
 	st.setPhase(i, Acting, summary)
-	for _, a := range i.Commands {
-		if a.State == Planned {
-			st.timeline(i, "planned", a.Command.Cmdlet)
+	for _, r := range i.Commands {
+		if r.State == Planned {
+			st.timeline(i, "planned", r.Command.Cmdlet)
 		}
 	}
-	i.Capturing, i.Next = in.Rung.Kills(i.Fault), st.now
+	i.Capturing = in.Rung.Kills(i.Fault)
+	i.Next = st.now
 }
 
-// proceed continues with the next planned action, or with the health check.
+// proceed continues with the next planned command, or with the health check.
 func (st *stepper) proceed(i *Incident) {
 	if i.observed() != nil {
-		i.Next = st.now // this was cancelled, but may have taken effect, and what follows depends on that
+		i.Next = st.now // a cancelled command may have taken effect, and what follows depends on that
 		return
 	}
-	if a := i.current(); a != nil {
+	if i.current() != nil {
 		i.Next = st.now
 		return
 	}
@@ -121,12 +130,12 @@ func (st *stepper) proceed(i *Incident) {
 		st.yield(i)
 		return
 	}
-	i.Healthy, i.StalledSince = 0, time.Time{}
+	i.Healthy = 0
+	i.StalledSince = time.Time{}
 	i.Next = st.now
 	if !i.underway() {
-		// The final checks found all work done. A rung of which nothing was sent must not count as in progress during the
-		// health check: if that fails, nothing would end the attempt, and every other incident of the cluster would wait for
-		// it.
+		// The final checks found all work done, so nothing was sent. The attempt must not stay in progress: if the health check
+		// failed, nothing would end it, and every other incident of the cluster would wait.
 		i.dropAttempt()
 		st.setPhase(i, Verifying, "No command was needed. Checking the health of "+i.What())
 		return
@@ -159,7 +168,7 @@ func (i *Incident) underway() bool {
 	return slices.ContainsFunc(i.present(), CommandRecord.mayHaveLeft)
 }
 
-// present are the actions of the newest plan, which all have the same time.
+// present lists the commands of the newest plan. They were all planned at the same time.
 func (i *Incident) present() []CommandRecord {
 	if len(i.Commands) == 0 {
 		return nil
@@ -177,14 +186,30 @@ func (r CommandRecord) mayHaveLeft() bool {
 
 // lost reports whether the result of the command is unknown: it may have been sent, no answer came, and no effect showed.
 func (r CommandRecord) lost() bool {
-	return r.State == Failed && r.mayHaveLeft() && (r.Result == nil || r.Result.Unknown && !r.generic())
+	if r.State != Failed || !r.mayHaveLeft() {
+		return false
+	}
+	if r.Result == nil {
+		return true
+	}
+	return r.Result.Unknown && !r.generic()
+}
+
+// endAsFailed ends a command that has failed for a cause.
+func (r *CommandRecord) endAsFailed(now time.Time, cause remedy.Cause, why string) {
+	r.State = Failed
+	r.Cause = cause
+	r.Why = why
+	r.Ended = now
 }
 
 // dropPlanned gives up all planned commands but those with these indexes.
 func (i *Incident) dropPlanned(now time.Time, why string, but ...int) {
 	for n := range i.Commands {
-		if a := &i.Commands[n]; a.State == Planned && !slices.Contains(but, n) {
-			a.State, a.Why, a.Ended = Failed, "never started: "+why, now
+		if r := &i.Commands[n]; r.State == Planned && !slices.Contains(but, n) {
+			r.State = Failed
+			r.Why = "never started: " + why
+			r.Ended = now
 		}
 	}
 }
@@ -220,26 +245,28 @@ func (st *stepper) rollback(i *Incident, why string) {
 // depend on SQL Server end with its process.
 func (i *Incident) stopped() []string {
 	var down []string
-	for _, a := range i.Commands {
-		over := a.State == Verified || a.State == Observed
+	for _, r := range i.Commands {
+		accepted := r.State == Verified || r.State == Observed
 		switch {
-		case a.Command.Boots() && over:
+		case r.Command.Boots() && accepted:
 			down = nil // a boot starts them, and bringBack those that it does not
-		case a.Command.Method == remedy.StopService && a.mayHaveLeft() && !a.cameSecond():
-			if !slices.Contains(down, a.Command.Service) {
-				down = append(down, a.Command.Service)
+		case r.Command.Method == remedy.StopService && r.mayHaveLeft() && !r.cameSecond():
+			if !slices.Contains(down, r.Command.Service) {
+				down = append(down, r.Command.Service)
 			}
-		case a.Command.Method == remedy.StartService && over:
-			down = slices.DeleteFunc(down, func(s string) bool { return s == a.Command.Service })
+		case r.Command.Method == remedy.StartService && accepted:
+			down = slices.DeleteFunc(down, func(s string) bool { return s == r.Command.Service })
 		}
 	}
 	return down
 }
 
-// cameSecond reports whether Windows did not pass on the stop of the incident's own service, other than SQL Server, because of its state.
-// If it is stopped now, somebody else did that.
+// cameSecond reports whether Windows refused a stop because of the service's state. If the service is stopped now, somebody else did
+// that. This applies only to the incident's own service, and not to SQL Server.
 func (r CommandRecord) cameSecond() bool {
-	if c := r.Command; !c.OfService || c.Service != c.Instance || r.Result == nil || !r.Result.Answered {
+	ownService := r.Command.OfService && r.Command.Service == r.Command.Instance
+	answered := r.Result != nil && r.Result.Answered
+	if !ownService || !answered {
 		return false
 	}
 	code := wmi.ServiceCode(r.Result.Code)
@@ -257,8 +284,8 @@ func (st *stepper) undoable(i *Incident, failed *CommandRecord) []int {
 		down = append(down, st.serviceOf(i, kill))
 	}
 	var list []int
-	for n, a := range i.Commands {
-		if a.State == Planned && a.Command.Method == remedy.StartService && slices.Contains(down, a.Command.Service) {
+	for n, r := range i.Commands {
+		if r.State == Planned && r.Command.Method == remedy.StartService && slices.Contains(down, r.Command.Service) {
 			list = append(list, n)
 		}
 	}
@@ -267,9 +294,9 @@ func (st *stepper) undoable(i *Incident, failed *CommandRecord) []int {
 
 // terminated finds the command of the present rung that has ended the process of SQL Server, or may have.
 func (i *Incident) terminated() (remedy.Command, bool) {
-	for _, a := range i.present() {
-		if a.Command.Method == remedy.TerminateProcess && a.mayHaveLeft() {
-			return a.Command, true
+	for _, r := range i.present() {
+		if r.Command.Method == remedy.TerminateProcess && r.mayHaveLeft() {
+			return r.Command, true
 		}
 	}
 	return remedy.Command{}, false
@@ -284,17 +311,12 @@ func (st *stepper) leftDown(i *Incident) bool {
 }
 
 // fail ends the rung. What it stopped is started first, the rest of the plan is dropped, and then the VM is latched until an
-// operator acknowledges the failure. A dependent service that did not stop is no failure, and neither is a rung that never began, or
-// a listed service that did not start after its SQL Server.
+// operator acknowledges the failure. A rung that never began is no failure, and neither is one that can go on without the command.
 func (st *stepper) fail(i *Incident, r *CommandRecord, cause remedy.Cause, why string) {
 	if !r.mayHaveLeft() && len(i.triesBefore(r)) > 0 { // the last start that was sent has only lacked a domain controller
 		cause = remedy.NoDomain
 	}
-	if r.Command.Method == remedy.StopService && r.mayHaveLeft() && r.Command.Service != st.serviceOf(i, r.Command) {
-		st.skipDependent(i, r, cause, why)
-		return
-	}
-	if r.Follower || r.Command.Method == remedy.StartService && i.underway() && st.listed(i, r.Command.Service) {
+	if st.canGoOnWithout(i, r) {
 		st.skipDependent(i, r, cause, why)
 		return
 	}
@@ -302,21 +324,22 @@ func (st *stepper) fail(i *Incident, r *CommandRecord, cause remedy.Cause, why s
 		st.unstarted(i, r, why)
 		return
 	}
-	r.State, r.Cause, r.Why, r.Ended = Failed, cause, why, st.now
+	r.endAsFailed(st.now, cause, why)
 	st.timeline(i, "failed", r.Command.Describe()+": "+why)
 	if i.Failed == "" {
 		how := "failed"
 		if cause == vmMoved || cause == workBegan {
 			how = "was interrupted"
 		}
-		i.Failed, i.FailedCause = fmt.Sprintf("%s %s: %s", r.Rung, how, why), cause
+		i.Failed = fmt.Sprintf("%s %s: %s", r.Rung, how, why)
+		i.FailedCause = cause
 	}
-	back := st.undoable(i, r)
-	i.dropPlanned(st.now, "an earlier command of the action failed", back...)
-	if len(back) > 0 {
+	restarts := st.undoable(i, r)
+	i.dropPlanned(st.now, "an earlier command of the action failed", restarts...)
+	if len(restarts) > 0 {
 		i.Next = st.now
 		var names []string
-		for _, n := range back {
+		for _, n := range restarts {
 			names = append(names, i.Commands[n].Command.Service)
 		}
 		st.timeline(i, "undo", "starting the stopped services again: "+strings.Join(names, ", "))
@@ -325,19 +348,34 @@ func (st *stepper) fail(i *Incident, r *CommandRecord, cause remedy.Cause, why s
 	st.failed(i)
 }
 
+// canGoOnWithout reports whether a failed command leaves its rung intact. That is so for the stop of a dependent service, for the start
+// of a follower, and for the start of a listed service after its SQL Server.
+func (st *stepper) canGoOnWithout(i *Incident, r *CommandRecord) bool {
+	if r.Follower {
+		return true
+	}
+	if r.Command.Method == remedy.StopService {
+		dependent := r.Command.Service != st.serviceOf(i, r.Command)
+		return dependent && r.mayHaveLeft()
+	}
+	return r.Command.Method == remedy.StartService && i.underway() && st.listed(i, r.Command.Service)
+}
+
 // skipDependent skips a dependent service that did not stop, or that cannot be started because it is still stopping. SQL Server
 // recovers without it: its process can be terminated whatever depends on it, and SQL Server Agent may be waiting for the very
 // server that hangs. bringBack reports what is still stopped at the end.
 func (st *stepper) skipDependent(i *Incident, r *CommandRecord, cause remedy.Cause, why string) {
-	r.State, r.Cause, r.Why, r.Ended = Failed, cause, why, st.now
+	r.endAsFailed(st.now, cause, why)
 	st.timeline(i, "gone on without", r.Command.Describe()+": "+why)
 	st.proceed(i)
 }
 
 // failed is the end of a failed rung: either the next rung is tried or an operator is called.
 func (st *stepper) failed(i *Incident) {
-	why, cause := i.Failed, i.FailedCause
-	i.Failed, i.FailedCause = "", ""
+	why := i.Failed
+	cause := i.FailedCause
+	i.Failed = ""
+	i.FailedCause = ""
 	if cutsOff(cause) {
 		i.endAttempt(st.now, false)
 		i.Next = st.now
@@ -361,8 +399,8 @@ func (st *stepper) failed(i *Incident) {
 	st.escalate(i, why)
 }
 
-// stillStopped is a sentence to append about the services that our commands have left stopped; empty if there are none. They look as if they
-// were stopped on purpose, so no other page names them.
+// stillStopped is a sentence to append about the services that our commands have left stopped; empty if there are none. They look as
+// if they were stopped on purpose, so no other page names them.
 func (i *Incident) stillStopped() string {
 	down := i.stopped()
 	if len(down) == 0 {
@@ -379,9 +417,12 @@ func (i *Incident) latch() { i.Latches = i.ByHand == nil }
 // (G24). ok is false if there is none.
 func (i *Incident) after(cause remedy.Cause) (rung int, ok bool) {
 	for n := i.Rung + 1; n < len(i.Ladder); n++ {
-		r := i.Ladder[n]
-		moves, restarts := r.Acts(config.OnNode), r.Acts(config.OnVM) || r.Acts(config.OnService)
-		if cause == remedy.GuestBound && restarts || cause == remedy.NodeBound && moves {
+		next := i.Ladder[n]
+		restarts := next.Acts(config.OnVM) || next.Acts(config.OnService)
+		if cause == remedy.GuestBound && restarts {
+			return n, true
+		}
+		if cause == remedy.NodeBound && next.Acts(config.OnNode) {
 			return n, true
 		}
 	}

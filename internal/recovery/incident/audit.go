@@ -13,9 +13,12 @@ import (
 // what it describes.
 func (st *stepper) audit(about *Incident, e audit.Entry) {
 	if about != nil {
-		e.Incident, e.Cluster, e.VM = about.ID, about.Cluster, about.VM.Name
+		e.Incident = about.ID
+		e.Cluster = about.Cluster
+		e.VM = about.VM.Name
 	}
-	e.At, e.Epoch = st.now, st.s.Epoch
+	e.At = st.now
+	e.Epoch = st.s.Epoch
 	st.entries = append(st.entries, e)
 }
 
@@ -68,19 +71,23 @@ func (st *stepper) chain() {
 	for n := from; n <= to; n++ {
 		st.emit(Delete{Key: audit.Key(n)})
 	}
-	signs.At, signs.Epoch = st.now, st.s.Epoch
+	signs.At = st.now
+	signs.Epoch = st.s.Epoch
 	put(signs)
 }
 
 // restoreAudit reads the next line of the audit record from the ledger.
 func (s *State) restoreAudit(r Record) error {
-	c, err := s.Audit.Restore(r.Value, s.Config.Receiver.Retention.AuditBytes)
-	if err == nil && audit.Key(c.Last()) != r.Key {
-		err = fmt.Errorf("its key does not belong to entry %d", c.Last())
+	chain, err := s.Audit.Restore(r.Value, s.Config.Receiver.Retention.AuditBytes)
+	if err == nil && audit.Key(chain.Last()) != r.Key {
+		err = fmt.Errorf("its key does not belong to entry %d", chain.Last())
 	}
 	if err != nil {
-		return fmt.Errorf("the audit record was changed by another program: %w. Keep a copy of the ledger and find out who changed it; then restore an earlier copy, or move it away and start with a new one; automatic recovery is then paused until you end the pause", err)
+		return fmt.Errorf("the audit record was changed by another program: %w. "+
+			"Keep a copy of the ledger and find out who changed it; "+
+			"then restore an earlier copy, or move it away and start with a new one; "+
+			"automatic recovery is then paused until you end the pause", err)
 	}
-	s.Audit = c
+	s.Audit = chain
 	return nil
 }

@@ -29,39 +29,44 @@ const (
 	failureSpan  = 5 * time.Second
 )
 
+// awaitNeeds lists the readings that show the effect of a command, or the reason why a service did not start.
 func (st *stepper) awaitNeeds(i *Incident, query *evidence.Query) {
-	if a := i.nextTry(); a != nil {
-		st.tryNeeds(i, a, query)
+	if try := i.nextTry(); try != nil {
+		st.tryNeeds(i, try, query)
 		return
 	}
-	a := i.waitedFor()
-	if a == nil {
+	r := i.waitedFor()
+	if r == nil {
 		return
 	}
-	if a.Failing != nil {
-		query.Fields, query.Timeout = []evidence.Field{evidence.FieldStartErrors}, guard.LogWait(st.s.VMs.of(i.VM).VMStats)
-		if a.Failing.Searches > 0 {
+	if r.Failing != nil {
+		query.Fields = []evidence.Field{evidence.FieldStartErrors}
+		query.Timeout = guard.LogWait(st.s.VMs.of(i.VM).VMStats)
+		if r.Failing.Searches > 0 {
 			query.Timeout = wmi.SearchTimeout
 		}
-		query.Service = a.Command.Service
-		query.EventsSince = a.Issued.Add(-clockMargin)
+		query.Service = r.Command.Service
+		query.EventsSince = r.Issued.Add(-clockMargin)
 		return
 	}
-	spec, _ := a.Command.Method.Spec()
-	query.Fields, query.Timeout, query.Via, query.PID = spec.After, confirmTimeout, a.Command.Node, a.Command.PID
-	if a.Result != nil {
-		query.Job = a.Result.Job
+	spec, _ := r.Command.Method.Spec()
+	query.Fields = spec.After
+	query.Timeout = confirmTimeout
+	query.Via = r.Command.Node
+	query.PID = r.Command.PID
+	if r.Result != nil {
+		query.Job = r.Result.Job
 	}
 	if spec.Target == remedy.Host {
-		query.Owner = a.Command.Node // a move may have changed it since the newest sample
+		query.Owner = r.Command.Node // a move may have changed it since the newest sample
 	}
 }
 
 // await looks for the effect of a command.
 func (st *stepper) await(i *Incident, snap *evidence.Snapshot) {
-	a := i.waitedFor()
-	if a != nil && a.Failing != nil {
-		st.explained(i, a, snap)
+	r := i.waitedFor()
+	if r != nil && r.Failing != nil {
+		st.explained(i, r, snap)
 		return
 	}
 	st.remember(i, snap)
@@ -69,20 +74,20 @@ func (st *stepper) await(i *Incident, snap *evidence.Snapshot) {
 		st.awaitDomain(i, try, snap)
 		return
 	}
-	if a == nil {
+	if r == nil {
 		st.proceed(i)
 		return
 	}
-	e := remedy.EffectOf(remedy.Call{
-		Command: a.Command, Issued: a.Issued, Ran: a.Ran, Observed: a.State == Observed, Result: a.Result, Queued: a.Queued,
+	effect := remedy.EffectOf(remedy.Call{
+		Command: r.Command, Issued: r.Issued, Ran: r.Ran, Observed: r.State == Observed, Result: r.Result, Queued: r.Queued,
 	}, snap)
 	st.progress(i, snap)
-	st.checkLive(i, a, e)
-	if a.State == Unknown {
-		st.reconcile(i, a, e)
+	st.checkLive(i, r, effect)
+	if r.State == Unknown {
+		st.reconcile(i, r, effect)
 		return
 	}
-	st.effect(i, a, e, cmp.Or(snap.Started, st.now))
+	st.effect(i, r, effect, cmp.Or(snap.Started, st.now))
 }
 
 // doubts counts the readings in a row that show a failure which may pass, and reports whether they are too few to believe it. A reading
@@ -94,7 +99,8 @@ func (r *CommandRecord) doubts(e remedy.Effect, read time.Time) bool {
 		r.Doubted = cmp.Or(r.Doubted, read)
 		return r.Agreed < failureReads || read.Sub(r.Doubted) < failureSpan
 	case !e.Unreadable:
-		r.Agreed, r.Doubted = 0, time.Time{}
+		r.Agreed = 0
+		r.Doubted = time.Time{}
 	}
 	return false
 }
@@ -103,10 +109,13 @@ func (r *CommandRecord) doubts(e remedy.Effect, read time.Time) bool {
 func (st *stepper) effect(i *Incident, r *CommandRecord, e remedy.Effect, read time.Time) {
 	i.Next = st.backoff(r.Issued, awaitEvery, awaitSeldom)
 	over := st.over(i, r, e, read)
+	if r.doubts(e, read) {
+		return
+	}
 	switch {
-	case r.doubts(e, read):
 	case e.Done:
-		r.State, r.Ended = Verified, st.now
+		r.State = Verified
+		r.Ended = st.now
 		st.timeline(i, "verified", e.Detail)
 		if r.Command.Method == remedy.MoveGroup {
 			st.overtaken(i, r)
@@ -116,26 +125,41 @@ func (st *stepper) effect(i *Incident, r *CommandRecord, e remedy.Effect, read t
 		st.startFailed(i, r, e.Cause, e.Detail)
 		i.noteLogon(r, e.NoLogon)
 	case e.Recovering:
-		if lasted := st.lasted(&i.StalledSince); lasted > stallLimit && !st.progresses(i, lasted, stallLimit) {
+		lasted := st.lasted(&i.StalledSince)
+		if lasted > stallLimit && !st.progresses(i, lasted, stallLimit) {
 			i.tookLong()
 			st.fail(i, r, remedy.Permanent, i.What()+" has been starting or recovering for "+display.Duration(stallLimit)+": "+e.Detail)
 			return
 		}
 		i.Summary = i.What() + " is starting or recovering, so Hypervigil waits: " + e.Detail
-	case over && e.Pending && r.Cancelled.IsZero() && st.cancel(i, r):
-	case over && st.now.Sub(i.RecoveredAt) <= progressLimit: // nothing harder may follow, because it still works
-		i.tookLong()
+	case over:
+		st.effectOverdue(i, r, e)
+	}
+}
+
+// effectOverdue ends the wait for an effect that has not shown in time. The command is cancelled if that is possible, and fails otherwise.
+func (st *stepper) effectOverdue(i *Incident, r *CommandRecord, e remedy.Effect) {
+	if e.Pending && r.Cancelled.IsZero() {
+		cancelled := st.cancel(i, r)
+		if cancelled {
+			return
+		}
+	}
+	stillProgresses := st.now.Sub(i.RecoveredAt) <= progressLimit
+	limit := display.Duration(r.Command.Limit())
+	i.tookLong()
+	switch {
+	case stillProgresses: // so nothing harder may follow
 		st.fail(i, r, remedy.Permanent, "it has made progress for "+display.Duration(longestWork)+", but is not complete: "+e.Detail)
-	case over && e.Unreadable: // no evidence against anything (G24)
+	case e.Unreadable: // no evidence against anything (G24)
 		cause := remedy.Transient
-		if r.Command.Method == remedy.StartService && r.Result != nil && r.Result.Answered {
+		answered := r.Result != nil && r.Result.Answered
+		if r.Command.Method == remedy.StartService && answered {
 			cause = remedy.Unread
 		}
-		i.tookLong()
-		st.startFailed(i, r, cause, fmt.Sprintf("cannot read the result for %s: %s", display.Duration(r.Command.Limit()), e.Detail))
-	case over:
-		i.tookLong()
-		st.startFailed(i, r, cmp.Or(e.Cause, remedy.GuestBound), fmt.Sprintf("no effect within %s: %s", display.Duration(r.Command.Limit()), e.Detail))
+		st.startFailed(i, r, cause, fmt.Sprintf("cannot read the result for %s: %s", limit, e.Detail))
+	default:
+		st.startFailed(i, r, cmp.Or(e.Cause, remedy.GuestBound), fmt.Sprintf("no effect within %s: %s", limit, e.Detail))
 	}
 }
 
@@ -150,7 +174,7 @@ func (st *stepper) overtaken(i *Incident, r *CommandRecord) {
 	}
 }
 
-// observed is the action whose effect is waited for: the newest, because a cancellation comes after the cancelled one.
+// observed is the command whose effect is waited for: the newest, because a cancellation comes after the cancelled one.
 func (i *Incident) observed() *CommandRecord {
 	for n := range slices.Backward(i.Commands) {
 		if i.Commands[n].State == Observed {
@@ -167,9 +191,11 @@ func (st *stepper) reconcile(i *Incident, r *CommandRecord, e remedy.Effect) {
 		return
 	}
 	i.Next = st.now.Add(reconcileEvery)
+	waited := st.now.Sub(r.Issued)
 	switch {
 	case e.Done || e.Recovering || e.Shown:
-		r.State, r.Agreed = Observed, 0
+		r.State = Observed
+		r.Agreed = 0
 		st.timeline(i, "observed", "the command took effect: "+e.Detail)
 		i.Next = st.now
 	case e.Unreadable, e.Pending:
@@ -178,31 +204,40 @@ func (st *stepper) reconcile(i *Incident, r *CommandRecord, e remedy.Effect) {
 		if r.Command.Method == remedy.StopService {
 			limit = r.Command.Limit() // nothing depends on its result
 		}
-		if waited := st.now.Sub(r.Issued); waited > limit && !st.progresses(i, waited, progressLimit) {
+		if waited > limit && !st.progresses(i, waited, progressLimit) {
 			i.tookLong()
 			st.fail(i, r, remedy.Transient, "the result is still unknown after "+display.Duration(limit)+": "+e.Detail)
 		}
-	case st.now.Sub(r.Issued) > r.Command.Limit() && st.progresses(i, st.now.Sub(r.Issued), progressLimit):
+	case waited > r.Command.Limit() && st.progresses(i, waited, progressLimit):
 		r.Agreed = 0
 	default:
-		spec, _ := r.Command.Method.Spec()
-		if r.Command.Method == remedy.StopService && r.Command.Service == st.serviceOf(i, r.Command) {
-			spec.Settle = remedy.ServiceTimeout // a service that hangs may accept its stop late, and then has to be started
-		}
-		if r.Agreed++; r.Agreed >= reconcileReads && st.now.Sub(r.Issued) >= spec.Settle {
-			why := "its answer was lost"
-			if r.generic() {
-				why = "the cluster refused it without a reason (see Get-ClusterLog)"
-			}
-			why = fmt.Sprintf("%s, and %d readings show no effect: %s", why, r.Agreed, e.Detail)
-			if e.NoLogon || len(i.triesBefore(r)) > 0 { // a failed logon has no effect either, and only the log shows it
-				st.startFailed(i, r, remedy.Transient, why)
-				i.noteLogon(r, true)
-				return
-			}
-			st.fail(i, r, remedy.Transient, why)
-		}
+		st.countNoEffect(i, r, e)
 	}
+}
+
+// countNoEffect counts a reading that shows no effect of a command whose answer was lost. The command fails after enough such readings
+// in a row, once it has had its time to begin (G25).
+func (st *stepper) countNoEffect(i *Incident, r *CommandRecord, e remedy.Effect) {
+	spec, _ := r.Command.Method.Spec()
+	settle := spec.Settle
+	if r.Command.Method == remedy.StopService && r.Command.Service == st.serviceOf(i, r.Command) {
+		settle = remedy.ServiceTimeout // a service that hangs may accept its stop late, and then has to be started
+	}
+	r.Agreed++
+	if r.Agreed < reconcileReads || st.now.Sub(r.Issued) < settle {
+		return
+	}
+	why := "its answer was lost"
+	if r.generic() {
+		why = "the cluster refused it without a reason (see Get-ClusterLog)"
+	}
+	why = fmt.Sprintf("%s, and %d readings show no effect: %s", why, r.Agreed, e.Detail)
+	if e.NoLogon || len(i.triesBefore(r)) > 0 { // a failed logon has no effect either, and only the log shows it
+		st.startFailed(i, r, remedy.Transient, why)
+		i.noteLogon(r, true)
+		return
+	}
+	st.fail(i, r, remedy.Transient, why)
 }
 
 // generic reports whether the cluster answered the command with an error that has no code. That is an answer: the call has ended, and the
@@ -219,7 +254,8 @@ func (st *stepper) startFailed(i *Incident, r *CommandRecord, cause remedy.Cause
 	if cause == remedy.GuestBound && r.Command.Service != st.serviceOf(i, r.Command) {
 		cause = remedy.Transient // a service that depends on a running SQL Server is no evidence against the guest
 	}
-	r.State, r.Failing = Observed, &Failing{Cause: cause, Why: why}
+	r.State = Observed
+	r.Failing = &Failing{Cause: cause, Why: why}
 	i.noteLogon(r, remedy.NoLogon(r.Command, r.Result))
 	i.Next = st.now
 	st.timeline(i, "not started", r.Command.Describe()+": "+why+"; reading the guest's event logs for the reason")
@@ -233,7 +269,8 @@ const (
 
 // explained ends a start that failed, with the reason from the guest's event logs.
 func (st *stepper) explained(i *Incident, r *CommandRecord, snap *evidence.Snapshot) {
-	failing, log := *r.Failing, snap.StartErrors
+	failing := *r.Failing
+	log := snap.StartErrors
 	logon := remedy.LogonOf(log.Value, i.lastLogged(r))
 	failing.Searches++
 	if failing.searchesAgain(log, logon) {
@@ -272,11 +309,11 @@ func (st *stepper) serviceOf(i *Incident, c remedy.Command) string {
 	if c.OfService && vm.Service(c.Instance) != nil {
 		return c.Instance
 	}
-	q := vm.SQLServer(c.Instance)
-	if q == nil {
+	server := vm.SQLServer(c.Instance)
+	if server == nil {
 		return ""
 	}
-	return q.ServiceName()
+	return server.ServiceName()
 }
 
 const (
@@ -289,7 +326,8 @@ const (
 // counts, because the answer of a slow Windows shows the past.
 func (st *stepper) over(i *Incident, r *CommandRecord, e remedy.Effect, read time.Time) bool {
 	if e.Percent > r.Percent { // 0 may also be a failed reading
-		r.Percent, r.Progressed = e.Percent, st.now
+		r.Percent = e.Percent
+		r.Progressed = st.now
 	}
 	if e.Queued {
 		r.Queued = st.now
@@ -302,7 +340,12 @@ func (st *stepper) over(i *Incident, r *CommandRecord, e remedy.Effect, read tim
 	if e.Queued {
 		return st.now.Sub(r.Issued) > queueLimit
 	}
-	return waited-st.now.Sub(read) > r.Command.Limit() && st.now.Sub(r.Progressed) > progressLimit && !st.progresses(i, waited, progressLimit)
+	readAfterLimit := waited-st.now.Sub(read) > r.Command.Limit()
+	percentStands := st.now.Sub(r.Progressed) > progressLimit
+	if !readAfterLimit || !percentStands {
+		return false
+	}
+	return !st.progresses(i, waited, progressLimit)
 }
 
 // cancel plans the command that cancels an action which takes too long. The result of the action is read when the cluster no
@@ -310,14 +353,19 @@ func (st *stepper) over(i *Incident, r *CommandRecord, e remedy.Effect, read tim
 // action cannot be cancelled, or if the cluster never answered it: the operation may then be an administrator's.
 func (st *stepper) cancel(i *Incident, r *CommandRecord) bool {
 	cmd, ok := remedy.Cancelling(r.Command)
-	if !ok || r.Result == nil || !r.Result.Answered && !r.generic() || i.TakenOver != nil {
+	if !ok || i.TakenOver != nil {
+		return false
+	}
+	answered := r.Result != nil && (r.Result.Answered || r.generic())
+	if !answered {
 		return false
 	}
 	r.Cancelled = st.now
 	st.timeline(i, "cancel", fmt.Sprintf("no effect within %s, so it is cancelled: %s", display.Duration(st.now.Sub(r.Issued)), cmd.Cmdlet))
 	n := slices.IndexFunc(i.Commands, func(b CommandRecord) bool { return b.Number == r.Number })
 	i.Commands = slices.Insert(slices.Clone(i.Commands), n+1, CommandRecord{
-		Number: len(i.Commands) + 1, Rung: r.Rung, Command: cmd, State: Planned, Epoch: st.s.Epoch, Owner: r.Owner, By: r.By, Planned: r.Planned,
+		Number: len(i.Commands) + 1, Rung: r.Rung, Command: cmd, State: Planned, Epoch: st.s.Epoch, Owner: r.Owner, By: r.By,
+		Planned: r.Planned,
 	})
 	i.Next = st.now
 	return true

@@ -76,8 +76,9 @@ func (b *Background) of(id evidence.VM) *[chores]chore {
 // ofVM are the chores of the nth of all VMs.
 func (b *Background) ofVM(id evidence.VM, n, all int) *[chores]chore {
 	if _, ok := b.chores[id]; !ok {
-		location := float64(n) / float64(all)
-		first := chore{delay: time.Duration(location * float64(min(time.Duration(all)*startGap, longestRamp))), sooner: location}
+		position := float64(n) / float64(all)
+		ramp := min(time.Duration(all)*startGap, longestRamp)
+		first := chore{delay: time.Duration(position * float64(ramp)), sooner: position}
 		*b.of(id) = [chores]chore{pollingVM: first, proving: first, rehearsing: {delay: spread(id)}, inspecting: first}
 	}
 	return b.of(id)
@@ -112,101 +113,153 @@ func (b *Background) Answered(e Event) {
 	}
 }
 
-// Due asks for what is due now, and says when something will be next if nothing is answered until then.
+// Due asks for what is due now. next is when the next reading will be due, if nothing is answered until then.
 func (b *Background) Due(s *State, now time.Time) (query []Effect, next time.Time) {
-	due := func(c *chore, every time.Duration, first time.Time) bool {
-		at := first.Add(c.delay)
-		if !c.last.IsZero() {
-			at = c.last.Add(every - time.Duration(c.sooner*float64(every)) + c.skipped)
-		}
-		switch {
-		case c.asked:
-			return false
-		case now.Before(at):
-			if next.IsZero() || at.Before(next) {
-				next = at
-			}
-			return false
-		}
-		c.asked, c.began = true, now
-		return true
-	}
-	// polite is due for what can wait. It is put off by whole minutes, so that the VMs stay spread. The first time is never put off,
-	// and neither is the check of a VM with an incident: it lists the actions by hand.
-	urgent := s.urgent(now)
-	polite := func(c *chore, id evidence.VM, every time.Duration, first time.Time) bool {
-		for due(c, every, first) {
-			if !urgent[id.Cluster] || c.last.IsZero() || c.skipped >= yieldFor || s.busy(id) {
-				return true
-			}
-			c.asked, c.skipped = false, c.skipped+rehearseEvery
-		}
-		return false
-	}
-	interval := s.Config.Receiver.SampleInterval
+	round := choreRound{s: s, now: now, urgent: s.urgent(now)}
 	for _, name := range sortedKeys(s.Clusters) {
-		if s.watched(name) == 0 {
-			continue
-		}
-		every := interval
-		if s.Clusters[name].Samples < minSamples { // before that, no action is possible
-			every = min(sampleRetries, interval)
-		}
-		c := b.of(evidence.VM{Cluster: name})
-		if due(&c[sampling], every, s.Started) {
-			query = append(query, Sample{Cluster: name})
-		}
-		if due(&c[pollingCluster], pollClusterEvery, s.Started) {
-			query = append(query, PollCluster{Cluster: name})
+		if s.watched(name) > 0 {
+			round.askCluster(name, b.of(evidence.VM{Cluster: name}))
 		}
 	}
 	n := -1
-	for id, vm := range s.VMs.byID.all() {
-		id := evidence.VM(id)
+	for key, vm := range s.VMs.byID.all() {
+		id := evidence.VM(key)
 		n++
-		inventoried, ok := s.inventory(id)
-		if !ok {
-			continue
-		}
-		c := b.ofVM(id, n, s.VMs.Len())
-		if due(&c[pollingVM], vm.pollEvery(c[pollingVM].last, interval), s.Started) {
-			query = append(query, (&stepper{s: *s, now: now}).senseOf(id, vm, inventoried))
-		}
-		if from := s.inspectFrom(id); !from.IsZero() && due(&c[inspecting], 0, from) { // always for the first time, and so spread
-			query = append(query, (&stepper{s: *s, now: now}).inspectOf(id, vm, inventoried))
-		}
-		first := s.Started.Add(s.Config.Receiver.HoldOff) // the result is known anyway before that, and before the first proof
-		// preflight starts a new Background for each step, so only the state shows its proofs.
-		unverified := c[proving].last.IsZero() && !vm.Identity.At.After(s.Started)
-		if r := &c[rehearsing]; r.last.IsZero() && unverified && !s.busy(id) && !now.Before(first.Add(r.delay)) {
-			r.delay = now.Sub(first) + time.Second + c[proving].delay/2 // the VMs of a large site stay spread
-		}
-		if polite(&c[rehearsing], id, rehearseEvery, first) {
-			query = append(query, (&stepper{s: *s, now: now}).dryRunOf(id, inventoried))
-		}
-		if c[proving].asked || s.busy(id) { // an incident is being handled, and a healthy VM looks different meanwhile
-			continue
-		}
-		var verify bool
-		if !vm.Identity.Complete() || !vm.Identity.Binding.Names.Equal(s.names[inventoried]) || lacksService(vm.Identity, inventoried) ||
-			c[proving].last.After(vm.Identity.At.Add(verifyAgain)) {
-			// This does not yield, because an incident may need the proof.
-			verify = due(&c[proving], min(max(verifyRetry, 2*c[proving].took), longestRetry), s.Started)
-		} else {
-			verify = polite(&c[proving], id, verifyAgain, s.Started)
-		}
-		if verify {
-			query = append(query, VerifyIdentity{VM: id})
+		if inventoried, ok := s.inventory(id); ok {
+			round.askVM(id, vm, inventoried, b.ofVM(id, n, s.VMs.Len()))
 		}
 	}
-	return query, next
+	return round.asked, round.next
+}
+
+// choreRound is one run of Background.Due.
+type choreRound struct {
+	s      *State
+	now    time.Time
+	urgent map[string]bool // the clusters whose hosts are left to an incident
+
+	asked []Effect
+	next  time.Time // when the first chore that is not due yet will be
+}
+
+// take reports whether a chore is due, and then marks it as asked for. Its first time counts from first.
+func (r *choreRound) take(c *chore, every time.Duration, first time.Time) bool {
+	if c.asked {
+		return false
+	}
+	due := first.Add(c.delay)
+	if !c.last.IsZero() {
+		pause := every - time.Duration(c.sooner*float64(every))
+		due = c.last.Add(pause + c.skipped)
+	}
+	if r.now.Before(due) {
+		if r.next.IsZero() || due.Before(r.next) {
+			r.next = due
+		}
+		return false
+	}
+	c.asked = true
+	c.began = r.now
+	return true
+}
+
+// takeUnlessUrgent is take for a chore that can wait for an incident. It is put off by whole minutes, so that the VMs stay spread.
+func (r *choreRound) takeUnlessUrgent(c *chore, id evidence.VM, every time.Duration, first time.Time) bool {
+	for r.take(c, every, first) {
+		if !r.yields(c, id) {
+			return true
+		}
+		c.asked = false
+		c.skipped += rehearseEvery
+	}
+	return false
+}
+
+// yields reports whether a chore that is due is put off for an incident. Its first time never is. Neither is the check of a VM with an
+// incident, because that check lists the actions by hand.
+func (r *choreRound) yields(c *chore, id evidence.VM) bool {
+	firstTime := c.last.IsZero()
+	if !r.urgent[id.Cluster] || firstTime {
+		return false
+	}
+	return c.skipped < yieldFor && !r.s.busy(id)
+}
+
+// askCluster asks for the readings of a cluster that are due.
+func (r *choreRound) askCluster(name string, c *[chores]chore) {
+	every := r.s.Config.Receiver.SampleInterval
+	if r.s.Clusters[name].Samples < minSamples { // before that, no action is possible
+		every = min(sampleRetries, every)
+	}
+	if r.take(&c[sampling], every, r.s.Started) {
+		r.asked = append(r.asked, Sample{Cluster: name})
+	}
+	if r.take(&c[pollingCluster], pollClusterEvery, r.s.Started) {
+		r.asked = append(r.asked, PollCluster{Cluster: name})
+	}
+}
+
+// askVM asks for the readings of a VM that are due.
+func (r *choreRound) askVM(id evidence.VM, vm *VM, inventoried *config.VirtualMachine, c *[chores]chore) {
+	pollEvery := vm.pollEvery(c[pollingVM].last, r.s.Config.Receiver.SampleInterval)
+	if r.take(&c[pollingVM], pollEvery, r.s.Started) {
+		r.asked = append(r.asked, r.stepper().senseOf(id, vm, inventoried))
+	}
+	inspectFrom := r.s.inspectFrom(id)
+	if !inspectFrom.IsZero() && r.take(&c[inspecting], 0, inspectFrom) { // each inspection counts as the first, so the VMs are spread
+		r.asked = append(r.asked, r.stepper().inspectOf(id, vm, inventoried))
+	}
+	if r.takeReadiness(id, vm, c) {
+		r.asked = append(r.asked, r.stepper().dryRunOf(id, inventoried))
+	}
+	if r.takeProof(id, vm, inventoried, &c[proving]) {
+		r.asked = append(r.asked, VerifyIdentity{VM: id})
+	}
+}
+
+// stepper makes the queries, on its own copy of the state.
+func (r *choreRound) stepper() *stepper { return &stepper{s: *r.s, now: r.now} }
+
+// takeReadiness is take for the readiness check of a VM. The first one waits for the hold-off and for the first proof, because its
+// result is known until then.
+func (r *choreRound) takeReadiness(id evidence.VM, vm *VM, c *[chores]chore) bool {
+	check := &c[rehearsing]
+	proof := &c[proving]
+	first := r.s.Started.Add(r.s.Config.Receiver.HoldOff)
+	// preflight starts a new Background for each step, so only the state shows its proofs.
+	unverified := proof.last.IsZero() && !vm.Identity.At.After(r.s.Started)
+	firstIsDue := check.last.IsZero() && !r.now.Before(first.Add(check.delay))
+	if firstIsDue && unverified && !r.s.busy(id) {
+		check.delay = r.now.Sub(first) + time.Second + proof.delay/2 // the VMs of a large site stay spread
+	}
+	return r.takeUnlessUrgent(check, id, rehearseEvery, first)
+}
+
+// takeProof is take for the proof of a VM's identity.
+func (r *choreRound) takeProof(id evidence.VM, vm *VM, inventoried *config.VirtualMachine, proof *chore) bool {
+	if proof.asked || r.s.busy(id) { // an incident is being handled, and a healthy VM looks different meanwhile
+		return false
+	}
+	identity := &vm.Identity
+	proven := identity.Complete() && identity.Binding.Names.Equal(r.s.names[inventoried]) && !lacksService(*identity, inventoried)
+	renewalFailed := proof.last.After(identity.At.Add(verifyAgain))
+	if proven && !renewalFailed {
+		return r.takeUnlessUrgent(proof, id, verifyAgain, r.s.Started)
+	}
+	// This does not yield, because an incident may need the proof.
+	retry := min(max(verifyRetry, 2*proof.took), longestRetry)
+	return r.take(proof, retry, r.s.Started)
 }
 
 // urgent lists the clusters in which an incident waits for readings that decide about a command: it is new and has sent none, or is acting.
 func (s *State) urgent(now time.Time) map[string]bool {
 	var clusters map[string]bool
 	for i := range s.Incidents.Open() {
-		if i.pending() && (i.Phase == Acting || i.Phase.looksFor() && now.Sub(i.OpenedAt) < yieldFor) {
+		if !i.pending() {
+			continue
+		}
+		isNew := i.Phase.looksFor() && now.Sub(i.OpenedAt) < yieldFor
+		if isNew || i.Phase == Acting {
 			if clusters == nil {
 				clusters = map[string]bool{}
 			}
@@ -237,13 +290,15 @@ func (st *stepper) dryRunOf(id evidence.VM, inventoried *config.VirtualMachine) 
 	return DryRun{VM: id, Queries: func() []evidence.Query { return st.dryRunQueries(id, inventoried) }}
 }
 
-// pollEvery is the time between the last background reading and the next one. That comes earlier if a guest may be dead, which its idle disks
-// have to prove (G8): as soon as its heartbeat is lost, and when the disks have been idle for long enough.
+// pollEvery is the time between the last background reading and the next one. Idle disks have to prove that a guest is dead (G8). So
+// the next reading comes earlier as soon as the heartbeat is lost, and when the disks have been idle for long enough.
 func (vm *VM) pollEvery(last time.Time, interval time.Duration) time.Duration {
 	if e, lost := vm.early[evidence.NoInstance]; lost && last.Before(e.Since) {
 		return 0
 	}
-	if left := vm.VMStats.StillSince.Add(guard.GuestSpan).Sub(last); vm.VMStats.Disks.At.After(vm.VMStats.StillSince) && left > 0 {
+	idle := vm.VMStats.Disks.At.After(vm.VMStats.StillSince)
+	left := vm.VMStats.StillSince.Add(guard.GuestSpan).Sub(last)
+	if idle && left > 0 {
 		return min(left, interval)
 	}
 	return interval
@@ -251,12 +306,16 @@ func (vm *VM) pollEvery(last time.Time, interval time.Duration) time.Duration {
 
 // lifeless reports whether an incident is about a guest that did not answer last.
 func (i *Incident) lifeless() bool {
-	n := len(i.Snapshots)
-	return i.class().GuestDead && !i.begun() && n > 0 && !i.Snapshots[n-1].Guest.Known() && !i.Snapshots[n-1].Login.Value.Up
+	if !i.class().GuestDead || i.begun() || len(i.Snapshots) == 0 {
+		return false
+	}
+	newest := i.Snapshots[len(i.Snapshots)-1]
+	return !newest.Guest.Known() && !newest.Login.Value.Up
 }
 
 // senseOf is the background reading of a VM. It continues during an incident, because its results are evidence as well. If the guest has
-// lost its heartbeat or did not answer when the fault was checked, only its host is asked: the guest would delay the answer until the time-out.
+// lost its heartbeat or did not answer when the fault was checked, only its host is asked. The guest would delay the answer until the
+// time-out.
 func (st *stepper) senseOf(id evidence.VM, vm *VM, inventoried *config.VirtualMachine) PollVM {
 	query := evidence.Query{VM: id, VMID: vm.Identity.Binding.VMID, Timeout: max(senseTimeout, 2*st.s.exporterTimeouts.login)}
 	if st.now.Sub(vm.VMStats.PlannedShutdown.At) >= plannedShutdownEvery {
@@ -264,12 +323,13 @@ func (st *stepper) senseOf(id evidence.VM, vm *VM, inventoried *config.VirtualMa
 	}
 	query.Fields = []evidence.Field{evidence.FieldHost}
 	if _, lost := vm.early[evidence.NoInstance]; !lost && !st.hasOpen(id, (*Incident).lifeless) {
-		query.Fields, query.ExtraGuestTimeout = append(query.Fields, evidence.FieldGuest), vm.usual.extraTimeout()
+		query.Fields = append(query.Fields, evidence.FieldGuest)
+		query.ExtraGuestTimeout = vm.usual.extraTimeout()
 	} else {
 		query.ExtraTimeout = deadGuestTimeout
 	}
-	if o := st.s.Clusters[id.Cluster].Owners[inventoried.GroupName()]; len(o) > 0 {
-		query.Owner = o[len(o)-1].Node
+	if owners := st.s.Clusters[id.Cluster].Owners[inventoried.GroupName()]; len(owners) > 0 {
+		query.Owner = owners[len(owners)-1].Node
 	}
 	return PollVM{Query: query}
 }

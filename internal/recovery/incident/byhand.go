@@ -79,26 +79,28 @@ func (st *stepper) requested(e Requested) {
 }
 
 // subjectOf is what a request is about, or a sentence that says what is wrong with it.
-func (st *stepper) subjectOf(e Requested) (s evidence.Subject, why string) {
-	s = evidence.Subject{VM: e.VM, Instance: evidence.NoInstance, Fault: evidence.Planned}
+func (st *stepper) subjectOf(e Requested) (subject evidence.Subject, why string) {
+	subject = evidence.Subject{VM: e.VM, Instance: evidence.NoInstance, Fault: evidence.Planned}
 	vm, ok := st.s.inventory(e.VM)
 	switch {
 	case !ok:
-		return s, fmt.Sprintf("%s is not in the inventory", e.VM)
+		return subject, fmt.Sprintf("%s is not in the inventory", e.VM)
 	case !slices.Contains(ManualRungs(), e.Rung):
-		return s, fmt.Sprintf("%q is not an action that you can start by hand; use one of %s", e.Rung, rungNames(ManualRungs()))
+		return subject, fmt.Sprintf("%q is not an action that you can start by hand; use one of %s", e.Rung, rungNames(ManualRungs()))
 	case !slices.Contains(st.approvers(), e.By):
-		return s, fmt.Sprintf("%q is not in receiver.approvers", e.By)
+		return subject, fmt.Sprintf("%q is not in receiver.approvers", e.By)
 	case strings.TrimSpace(e.Reason) == "":
-		return s, "a reason is required, so that others know why"
+		return subject, "a reason is required, so that others know why"
 	case e.To != "" && e.Rung.Kind() != config.OnNode:
-		return s, fmt.Sprintf("%s does not move the VM, so it has no destination", e.Rung)
+		return subject, fmt.Sprintf("%s does not move the VM, so it has no destination", e.Rung)
 	case e.Rung.Kind() != config.OnService:
-		return s, ""
+		return subject, ""
 	}
 	names := slices.DeleteFunc(instancesOf(vm), func(name string) bool { return name == evidence.NoInstance })
+	onlyOne := len(vm.SQLServers) == 1 || len(names) == 1
+	implied := e.Instance == "" && onlyOne
 	for _, name := range names {
-		if strings.EqualFold(name, e.Instance) || e.Instance == "" && (len(vm.SQLServers) == 1 || len(names) == 1) {
+		if implied || strings.EqualFold(name, e.Instance) {
 			return plannedOf(e.VM, vm, name), ""
 		}
 	}
@@ -106,7 +108,7 @@ func (st *stepper) subjectOf(e Requested) (s evidence.Subject, why string) {
 	if len(vm.Services) > 0 {
 		kind += " or service"
 	}
-	return s, fmt.Sprintf("%s has no %s %q; use one of %s", e.VM, kind, e.Instance, strings.Join(names, ", "))
+	return subject, fmt.Sprintf("%s has no %s %q; use one of %s", e.VM, kind, e.Instance, strings.Join(names, ", "))
 }
 
 // plannedOf is the subject of an action by hand on an instance, on another service, or on the whole VM.
@@ -127,27 +129,35 @@ func rungNames(rungs []remedy.Rung) string {
 
 // handIncident is an incident for an action by hand, which is not part of the state yet.
 func (st *stepper) handIncident(subject evidence.Subject, e Requested) *Incident {
+	// No alert has these labels.
+	labels := map[string]string{"alertname": "HypervigilByHand", "cluster": subject.Cluster, "vm": subject.VM.Name}
 	return &Incident{
 		Subject: subject, Ladder: []remedy.Rung{e.Rung}, OpenedAt: st.now,
 		ByHand: &guard.ByHand{ID: e.ID, By: e.By, Reason: e.Reason, To: e.To, Confirmed: e.Confirmed},
-		// No alert has these labels.
-		Alert: Alert{StartsAt: st.now, Labels: map[string]string{"alertname": "HypervigilByHand", "cluster": subject.Cluster, "vm": subject.VM.Name}},
+		Alert:  Alert{StartsAt: st.now, Labels: labels},
 	}
 }
 
 // prevented says what prevents an action by hand according to the state alone, such as an action that is running, and which
 // incident that is. why is empty if nothing does.
 func (st *stepper) prevented(subject evidence.Subject, e Requested) (why, other string) {
-	for _, j := range st.openOf(subject.VM, func(j *Incident) bool { return j.handled() && !j.hiddenFrom(subject.Fault) }) {
-		return fmt.Sprintf("%s started %s at %s, and it is still running: %s", j.ByHand.By, j.Ladder[0], display.Clock(j.OpenedAt, st.now), j.ByHand.Reason), j.ID
+	running := st.openOf(subject.VM, func(j *Incident) bool { return j.handled() && !j.hiddenFrom(subject.Fault) })
+	if len(running) > 0 {
+		j := running[0]
+		started := display.Clock(j.OpenedAt, st.now)
+		return fmt.Sprintf("%s started %s at %s, and it is still running: %s", j.ByHand.By, j.Ladder[0], started, j.ByHand.Reason), j.ID
 	}
 	v, stopped := guard.Decide(st.withoutReadings(st.handIncident(subject, e)))
 	if !stopped {
 		return "", ""
 	}
-	for _, p := range st.s.Incidents.past(subject.Cluster) {
-		if p.Ended.IsZero() && (!p.OfService || subject.Fault.OfService()) && v.Means(guard.AnotherAction) {
-			other = p.Incident
+	if !v.Means(guard.AnotherAction) {
+		return v.Because(), ""
+	}
+	for _, attempt := range st.s.Incidents.past(subject.Cluster) {
+		counts := !attempt.OfService || subject.Fault.OfService() // SQL Server waits for no other service
+		if counts && attempt.Ended.IsZero() {
+			other = attempt.Incident
 		}
 	}
 	return v.Because(), other
@@ -192,7 +202,9 @@ func (st *stepper) confirmByHand(i *Incident, snap *evidence.Snapshot) {
 // notStarted ends an action by hand of which nothing was sent.
 func (st *stepper) notStarted(i *Incident, why string) {
 	i.dropAttempt()
-	i.ClosedAt, i.Asked, i.Next = st.now, "", time.Time{}
+	i.ClosedAt = st.now
+	i.Asked = ""
+	i.Next = time.Time{}
 	st.setPhase(i, Refused, "Not started: "+why)
 }
 
@@ -203,18 +215,20 @@ func (i *Incident) movedStopped() bool {
 
 // done says what an action by hand has done, in the past tense.
 func (i *Incident) done() string {
-	h := i.ByHand
+	hand := i.ByHand
 	if !i.begun() {
-		return fmt.Sprintf("%s started %s by hand, but nothing was left to do. Reason: %s", h.By, i.Ladder[0], h.Reason)
+		return fmt.Sprintf("%s started %s by hand, but nothing was left to do. Reason: %s", hand.By, i.Ladder[0], hand.Reason)
 	}
 	what := map[remedy.Rung]string{
-		remedy.RestartService: "restarted " + named(i.Subject), remedy.ShutdownRestart: "restarted the guest OS", remedy.ResetVM: "reset the VM",
-		remedy.LiveMigrate: "live-migrated the VM",
+		remedy.RestartService:  "restarted " + named(i.Subject),
+		remedy.ShutdownRestart: "restarted the guest OS",
+		remedy.ResetVM:         "reset the VM",
+		remedy.LiveMigrate:     "live-migrated the VM",
 	}[i.Ladder[0]]
-	if m := i.lastMove(); m != nil {
-		what += " to " + m.To
+	if move := i.lastMove(); move != nil {
+		what += " to " + move.To
 	}
-	return fmt.Sprintf("%s %s by hand (%s). Reason: %s", h.By, what, sent(i), h.Reason)
+	return fmt.Sprintf("%s %s by hand (%s). Reason: %s", hand.By, what, sent(i), hand.Reason)
 }
 
 // ManualAction is an action that an operator can start on a VM, and what would happen.
@@ -238,7 +252,9 @@ type ManualAction struct {
 
 // Toward plans a move again, to the node that an operator chose instead of the best one. Other actions stay as they are.
 func (s State) Toward(vm evidence.VM, a ManualAction, node string, now time.Time) ManualAction {
-	if a.Rung != remedy.LiveMigrate || a.read == nil || a.Blocked != nil || node == "" || strings.EqualFold(node, a.To) {
+	canMove := a.Rung == remedy.LiveMigrate && a.read != nil && a.Blocked == nil
+	otherNode := node != "" && !strings.EqualFold(node, a.To)
+	if !canMove || !otherNode {
 		return a
 	}
 	st := &stepper{s: s, now: now}
@@ -246,7 +262,9 @@ func (s State) Toward(vm evidence.VM, a ManualAction, node string, now time.Time
 	i.Snapshots = []*evidence.Snapshot{a.read}
 	st.planManual(&a, i, st.input(i), a.read)
 	if a.To == "" {
-		a.Blocked = &guard.Verdict{Name: "destination", Outcome: guard.Refuse, Reason: "no_target", Detail: fmt.Sprintf("%q is not a node of the cluster", node)}
+		a.Blocked = &guard.Verdict{
+			Name: "destination", Outcome: guard.Refuse, Reason: "no_target", Detail: fmt.Sprintf("%q is not a node of the cluster", node),
+		}
 		if n := slices.IndexFunc(a.Nodes, func(c guard.Candidate) bool { return strings.EqualFold(c.Node, node) }); n >= 0 {
 			a.Blocked.Detail = a.Nodes[n].String()
 		}
@@ -281,17 +299,19 @@ func (s State) ManualActions(vm evidence.VM, now time.Time) []ManualAction {
 func (st *stepper) renew(vm evidence.VM, a *ManualAction) {
 	inventoried, _ := st.s.inventory(vm)
 	subject := plannedOf(vm, inventoried, a.Instance)
-	e := Requested{VM: vm, Instance: a.Instance, Rung: a.Rung}
-	hand := st.handIncident(subject, e)
+	request := Requested{VM: vm, Instance: a.Instance, Rung: a.Rung}
+	hand := st.handIncident(subject, request)
 	for _, v := range st.withoutReadings(hand) {
-		if a.Blocked != nil && a.Blocked.Guard == v.Guard && v.Outcome == guard.Pass && len(guard.Needs(st.input(hand), v.Guard)) == 0 {
+		blockedBefore := a.Blocked != nil && a.Blocked.Guard == v.Guard
+		passesNow := blockedBefore && v.Outcome == guard.Pass
+		if passesNow && len(guard.Needs(st.input(hand), v.Guard)) == 0 {
 			a.Blocked = nil // the reason is over, such as another action
 		}
 		for _, c := range v.Confirm {
 			if !slices.Contains(a.Confirm, c) {
 				a.Confirm = append(slices.Clip(a.Confirm), c)
 			}
-			e.Confirmed = append(e.Confirmed, c.Key)
+			request.Confirmed = append(request.Confirmed, c.Key)
 		}
 	}
 	if owner := st.owner(hand); a.To != "" && a.To == owner {
@@ -300,13 +320,13 @@ func (st *stepper) renew(vm evidence.VM, a *ManualAction) {
 			Unblock: "try again in a minute",
 		}
 	}
-	if why, _ := st.prevented(subject, e); why != "" {
+	if why, _ := st.prevented(subject, request); why != "" {
 		a.Blocked = &guard.Verdict{Outcome: guard.Hold, Reason: "prevented", Detail: why}
 	}
 }
 
-// eachManual calls a function for each action by hand that is checked with one of a number of snapshots: one for each instance,
-// and those for the whole VM with the first.
+// eachManual calls do for each action by hand, with the index of the snapshot that it is checked with. Each instance has its own
+// snapshot. The actions for the whole VM use the first.
 func eachManual(vm *config.VirtualMachine, snapshots int, do func(snapshot int, instance string, rung remedy.Rung)) {
 	for _, rung := range ManualRungs() {
 		if rung.Kind() != config.OnService {
@@ -362,7 +382,8 @@ func (st *stepper) manualAction(subject evidence.Subject, rung remedy.Rung, snap
 func placed(snap *evidence.Snapshot) *evidence.Snapshot {
 	p := &evidence.Snapshot{Started: snap.Started, Placement: snap.Placement, Host: snap.Host}
 	for v := range snap.KnownViews() {
-		v.Value.Nodes, v.Value.Resources = nil, nil
+		v.Value.Nodes = nil
+		v.Value.Resources = nil
 		p.Views = map[string]evidence.Reading[wmi.View]{v.Value.By: v}
 		break
 	}
@@ -373,10 +394,13 @@ func placed(snap *evidence.Snapshot) *evidence.Snapshot {
 func (st *stepper) planManual(a *ManualAction, i *Incident, in *guard.Input, snap *evidence.Snapshot) {
 	plan := st.draft(i, in, snap)
 	commands, err := plan.commands()
-	a.To, a.Nodes, a.Commands = plan.to, plan.nodes, []string{}
+	a.To = plan.to
+	a.Nodes = plan.nodes
+	a.Commands = []string{}
 	if slices.ContainsFunc(commands, remedy.Command.Boots) { // see bringBack
 		for _, instance := range in.Instances {
-			commands = append(commands, remedy.StartDependents(i.Subject, in.Identity.Binding.ComputerName, in.Identity.Baseline[instance].Manual)...)
+			manual := in.Identity.Baseline[instance].Manual
+			commands = append(commands, remedy.StartDependents(i.Subject, in.Identity.Binding.ComputerName, manual)...)
 		}
 	}
 	for _, cmd := range commands {
@@ -386,7 +410,8 @@ func (st *stepper) planManual(a *ManualAction, i *Incident, in *guard.Input, sna
 		a.Blocked = &guard.Verdict{Name: "plan", Outcome: guard.Hold, Reason: "no_plan", Detail: "cannot plan the action: " + err.Error()}
 	}
 	a.Takes = st.takes(i.Subject, a.Rung, snap)
-	a.Effect = effectOf(i.Subject, a.Rung, cmp.Or(a.To, "another node"), snap, a.Takes, len(in.Instances)) + st.s.Undoing(i.Subject, a.Rung, st.now)
+	a.Effect = effectOf(i.Subject, a.Rung, cmp.Or(a.To, "another node"), snap, a.Takes, len(in.Instances))
+	a.Effect += st.s.Undoing(i.Subject, a.Rung, st.now)
 }
 
 // takes estimates how long an action takes: as long as the slowest verified one of the last 24 h on this VM. Without any, these
@@ -408,9 +433,10 @@ func (st *stepper) takes(subject evidence.Subject, rung remedy.Rung, snap *evide
 // longest is how long the slowest verified run of a rung took on this VM in the last 24 h; zero if there was none.
 func (st *stepper) longest(subject evidence.Subject, rung remedy.Rung) time.Duration {
 	var longest time.Duration
-	for _, p := range st.s.Incidents.past(subject.Cluster) {
-		if p.VM == subject.VM && p.Rung == rung && p.Instance == subject.Instance && p.Verified {
-			longest = max(longest, p.Ended.Sub(p.Started))
+	for _, attempt := range st.s.Incidents.past(subject.Cluster) {
+		sameAction := attempt.VM == subject.VM && attempt.Instance == subject.Instance && attempt.Rung == rung
+		if sameAction && attempt.Verified {
+			longest = max(longest, attempt.Ended.Sub(attempt.Started))
 		}
 	}
 	return longest
@@ -426,11 +452,14 @@ func named(s evidence.Subject) string {
 
 // effectOf says in a sentence or two what an action does to users.
 func effectOf(subject evidence.Subject, rung remedy.Rung, to string, snap *evidence.Snapshot, takes time.Duration, instances int) string {
-	vm, duration := subject.VM.Name, display.Duration(takes)
-	servers, outage := "its SQL Server", "Open transactions roll back, and users cannot connect for about "+duration+"."
+	vm := subject.VM.Name
+	duration := display.Duration(takes)
+	servers := "its SQL Server"
+	outage := "Open transactions roll back, and users cannot connect for about " + duration + "."
 	switch {
 	case instances == 0:
-		servers, outage = "its services", "Users cannot connect for about "+duration+"."
+		servers = "its services"
+		outage = "Users cannot connect for about " + duration + "."
 	case instances > 1:
 		servers = "its " + itoa(instances) + " SQL Servers"
 	}
@@ -442,7 +471,8 @@ func effectOf(subject evidence.Subject, rung remedy.Rung, to string, snap *evide
 			return fmt.Sprintf("%s on %s starts. Users can connect in about %s.", named(subject), vm, duration)
 		}
 		if subject.Fault.OfService() {
-			return fmt.Sprintf("%s on %s stops and starts again, with the services that depend on it. That takes about %s.", named(subject), vm, duration)
+			return fmt.Sprintf("%s on %s stops and starts again, with the services that depend on it. That takes about %s.",
+				named(subject), vm, duration)
 		}
 		return fmt.Sprintf("%s on %s stops and starts again. %s", named(subject), vm, outage)
 	case remedy.ShutdownRestart:
