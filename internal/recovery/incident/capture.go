@@ -2,6 +2,7 @@ package incident
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/ledger"
@@ -24,7 +25,9 @@ func bundleKey(i *Incident, number int) string {
 // captureNeeds asks for the diagnostics. A SQL Server or a guest that did not answer when the fault was confirmed is not asked again: the
 // command would wait for the whole time-out, and nothing would be learnt.
 func (st *stepper) captureNeeds(i *Incident, query *evidence.Query) {
-	query.Instance, query.Timeout, query.EventsSince = i.Instance, captureTimeout, st.now.Add(-captureEvents)
+	query.Instance = i.Instance
+	query.Timeout = captureTimeout
+	query.EventsSince = st.now.Add(-captureEvents)
 	query.Fields = []evidence.Field{evidence.FieldHost}
 	if i.class().GuestDead {
 		return
@@ -36,16 +39,20 @@ func (st *stepper) captureNeeds(i *Incident, query *evidence.Query) {
 }
 
 // capture saves the diagnostics, complete or not, and continues with the plan.
-func (st *stepper) capture(i *Incident, b evidence.Bundle) {
+func (st *stepper) capture(i *Incident, bundle evidence.Bundle) {
 	first := i.present()[0]
-	b.VM, b.Incident, b.Number, b.Rung = i.VM, i.ID, first.Number, string(first.Rung)
-	b.Sampled = st.s.VMs.of(i.VM).VMStats
-	b = b.Bounded()
-	i.Capturing, i.Next = false, st.now
-	i.Kept = append(i.Kept[:len(i.Kept):len(i.Kept)], b.Number)
-	st.emit(Put{Key: bundleKey(i, b.Number), Value: b})
-	detail := "in " + display.Duration(b.Finished.Sub(b.Started))
-	if len(b.Missing()) > 0 {
+	bundle.VM = i.VM
+	bundle.Incident = i.ID
+	bundle.Number = first.Number
+	bundle.Rung = string(first.Rung)
+	bundle.Sampled = st.s.VMs.of(i.VM).VMStats
+	bundle = bundle.Bounded()
+	i.Capturing = false
+	i.Next = st.now
+	i.Kept = append(slices.Clip(i.Kept), bundle.Number)
+	st.emit(Put{Key: bundleKey(i, bundle.Number), Value: bundle})
+	detail := "in " + display.Duration(bundle.Finished.Sub(bundle.Started))
+	if len(bundle.Missing()) > 0 {
 		detail += ", without what could not be read"
 	}
 	st.timeline(i, "evidence kept", detail)

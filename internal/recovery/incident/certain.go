@@ -13,7 +13,12 @@ import (
 func (i *Incident) keepConfirmed() {
 	doubts := func(v guard.Verdict) bool { return v.Means(guard.Doubtful | guard.NoAlert) }
 	denied := slices.ContainsFunc(i.Verdicts, func(v guard.Verdict) bool { return doubts(v) && !v.Unsure() })
-	i.Confirmed = !denied && (i.Confirmed || !slices.ContainsFunc(i.Verdicts, doubts))
+	switch {
+	case denied:
+		i.Confirmed = false
+	case !slices.ContainsFunc(i.Verdicts, doubts):
+		i.Confirmed = true
+	}
 }
 
 // Certain are the verdicts to report. If the fault was confirmed and a safety check certainly delays the action, it leaves out those that

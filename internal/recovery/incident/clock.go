@@ -6,8 +6,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 )
 
-// A ledger can have times of the receiver that are later than its start: its clock was ahead then, and has been set back. After a restart, what
-// lies in the future counts as of now. So cool-downs and limits last their whole time again, but no longer. An open incident is moved as a whole.
+// A ledger can have times that are later than the receiver's start: the clock was ahead, and has been set back since. After a restart,
+// such a time counts as now. So cool-downs and limits last their whole time again, but no longer. An open incident is moved as a whole.
 // jump.go is about a clock that is set while the receiver runs.
 
 // notAfter is the time, or now if that is earlier.
@@ -28,7 +28,9 @@ func (st *stepper) setBack() {
 	}
 	for _, id := range ahead {
 		i, _ := st.incident(id)
-		i.EndUnknown = i.EndUnknown || i.lastEnd().After(st.now)
+		if i.lastEnd().After(st.now) {
+			i.EndUnknown = true
+		}
 		if !i.Closed() {
 			i.moveBack(st.now)
 			continue
@@ -39,7 +41,8 @@ func (st *stepper) setBack() {
 		}
 		for n := range i.Attempts {
 			a := &i.Attempts[n]
-			a.Started, a.Ended = notAfter(st.now, a.Started), notAfter(st.now, a.Ended)
+			a.Started = notAfter(st.now, a.Started)
+			a.Ended = notAfter(st.now, a.Ended)
 		}
 	}
 }
@@ -49,13 +52,13 @@ func (st *stepper) setBack() {
 func (i *Incident) ownTimes() []*time.Time {
 	list := []*time.Time{&i.OpenedAt, &i.HealthyAt, &i.RecoveredAt, &i.HeldSince, &i.Alert.FirstAt, &i.Alert.ReceivedAt, &i.AttendedAt}
 	if i.TakenOver != nil {
-		t := *i.TakenOver // others share it
-		i.TakenOver = &t
-		list = append(list, &t.At)
+		takeover := *i.TakenOver // others share it
+		i.TakenOver = &takeover
+		list = append(list, &takeover.At)
 	}
 	for n := range i.Commands {
-		a := &i.Commands[n]
-		list = append(list, &a.Planned, &a.Claimed, &a.Issued, &a.Ended, &a.Cancelled, &a.Queued, &a.Progressed, &a.Doubted)
+		r := &i.Commands[n]
+		list = append(list, &r.Planned, &r.Claimed, &r.Issued, &r.Ended, &r.Cancelled, &r.Queued, &r.Progressed, &r.Doubted)
 	}
 	for n := range i.Attempts {
 		list = append(list, &i.Attempts[n].Started, &i.Attempts[n].Ended)
@@ -110,8 +113,10 @@ func (st *stepper) outdateApproval(i *Incident) {
 	}
 }
 
+// voidApproval ends an unused approval before its time.
 func (st *stepper) voidApproval(i *Incident, a *Approval, why string) {
-	a.Void, a.Why = "approval_expired", why
+	a.Void = "approval_expired"
+	a.Why = why
 	i.Offers++
 	st.timeline(i, "approval void", why)
 }

@@ -14,14 +14,19 @@ import (
 
 // close closes an incident and those that it explained.
 func (st *stepper) close(i *Incident) {
-	i.ClosedAt, i.Next = st.now, time.Time{}
+	i.ClosedAt = st.now
+	i.Next = time.Time{}
 	i.HealedBy = st.healer(i)
 	st.finish(i)
-	for _, j := range st.openOf(i.VM, func(j *Incident) bool { return j.ExplainedBy == i.ID }) {
+	explained := st.openOf(i.VM, func(j *Incident) bool { return j.ExplainedBy == i.ID })
+	for _, j := range explained {
 		if j.Alert.Firing {
 			continue // it continues on its own; explain() takes care of that
 		}
-		j.ClosedAt, j.HealthyAt, j.Next, j.HealedBy = st.now, i.HealthyAt, time.Time{}, i.HealedBy
+		j.ClosedAt = st.now
+		j.HealthyAt = i.HealthyAt
+		j.Next = time.Time{}
+		j.HealedBy = i.HealedBy
 		// SQL Server answers again, which says nothing about its host: that may still be overloaded, or without its network.
 		j.EndUnknown = j.class().Shared == guard.SharedByNode
 		with := "the " + string(i.Fault) + " fault that caused it"
@@ -83,55 +88,69 @@ func (st *stepper) aided(i *Incident) string {
 	if i.begun() {
 		return i.unaidedSummary()
 	}
-	if o, ok := st.besides(i, (*Incident).interruptedBy); ok && o.ByHand == nil {
+	if other, ok := st.besides(i, (*Incident).interruptedBy); ok && other.ByHand == nil {
 		i.HealedBy = ByHypervigil
-		return "No fault of its own: SQL Server was down while Hypervigil restarted it for another incident (" + o.ID + ")"
+		return "No fault of its own: SQL Server was down while Hypervigil restarted it for another incident (" + other.ID + ")"
 	}
-	o, ok := st.besides(i, (*Incident).helpedBy)
+	other, ok := st.besides(i, (*Incident).helpedBy)
 	switch {
 	case !ok:
 		return i.unaidedSummary()
-	case o.ByHand != nil:
+	case other.ByHand != nil:
 		i.HealedBy = ByPerson
-		return "Recovered by an action that " + o.ByHand.By + " started by hand (" + o.ID + ")"
+		return "Recovered by an action that " + other.ByHand.By + " started by hand (" + other.ID + ")"
 	}
 	i.HealedBy = ByHypervigil
-	return "Recovered by an action for another fault of this VM (" + o.ID + ")"
+	return "Recovered by an action for another fault of this VM (" + other.ID + ")"
 }
 
 // besides finds the oldest other incident of the VM that is related to this one.
 func (st *stepper) besides(i *Incident, related func(i, o *Incident) bool) (*Incident, bool) {
 	ids, _ := st.s.Incidents.of.get(machine(i.VM))
 	for _, id := range ids {
-		if o, _ := st.s.Incidents.byID.get(name(id)); id != i.ID && !o.hiddenFrom(i.Fault) && related(i, o) {
-			return o, true
+		other, _ := st.s.Incidents.byID.get(name(id))
+		if id == i.ID || other.hiddenFrom(i.Fault) {
+			continue
+		}
+		if related(i, other) {
+			return other, true
 		}
 	}
 	return nil, false
 }
 
 // helpedBy reports whether another incident sent commands during this one.
-func (i *Incident) helpedBy(o *Incident) bool {
-	return slices.ContainsFunc(o.Commands, func(r CommandRecord) bool {
+func (i *Incident) helpedBy(other *Incident) bool {
+	return slices.ContainsFunc(other.Commands, func(r CommandRecord) bool {
 		return r.left() && r.Issued.After(i.OpenedAt) && r.Issued.Before(i.HealthyAt)
 	})
 }
 
 // interruptedBy reports whether SQL Server's alert began after another incident had ended its process or its guest, and before it was back.
-func (i *Incident) interruptedBy(o *Incident) bool {
-	began, down := i.Alert.StartsAt, i.class().Server == guard.ServerEnded && !i.Fault.OfService()
-	return down && (o.HealthyAt.IsZero() && !o.Closed() || began.Before(o.HealthyAt)) &&
-		slices.ContainsFunc(o.Commands, func(r CommandRecord) bool {
-			ends := r.Command.Boots() || r.Command.Method == remedy.TerminateProcess && r.Command.Instance == i.Instance
-			return ends && r.left() && r.Issued.Before(began) && began.Sub(r.Issued) < progressLimit
-		})
+func (i *Incident) interruptedBy(other *Incident) bool {
+	serverDown := i.class().Server == guard.ServerEnded && !i.Fault.OfService()
+	if !serverDown {
+		return false
+	}
+	began := i.Alert.StartsAt
+	notBackYet := other.HealthyAt.IsZero() && !other.Closed()
+	backLater := began.Before(other.HealthyAt)
+	if !notBackYet && !backLater {
+		return false
+	}
+	return slices.ContainsFunc(other.Commands, func(r CommandRecord) bool {
+		terminates := r.Command.Method == remedy.TerminateProcess && r.Command.Instance == i.Instance
+		endsServer := terminates || r.Command.Boots()
+		shortlyBefore := r.Issued.Before(began) && began.Sub(r.Issued) < progressLimit
+		return endsServer && r.left() && shortlyBefore
+	})
 }
 
 // sent is the number of commands that were sent, in words.
 func sent(i *Incident) string {
 	n := 0
-	for _, a := range i.Commands {
-		if a.left() {
+	for _, r := range i.Commands {
+		if r.left() {
 			n++
 		}
 	}
@@ -168,8 +187,8 @@ func (st *stepper) healer(i *Incident) Healer {
 
 // startedForAnother reports whether another incident started the service of this one, as the restart of SQL Server does with Agent.
 func (st *stepper) startedForAnother(i *Incident) bool {
-	_, ok := st.besides(i, func(i, o *Incident) bool {
-		return slices.ContainsFunc(o.Commands, func(r CommandRecord) bool {
+	_, ok := st.besides(i, func(i, other *Incident) bool {
+		return slices.ContainsFunc(other.Commands, func(r CommandRecord) bool {
 			starts := r.Command.Method == remedy.StartService && strings.EqualFold(r.Command.Service, i.otherService())
 			return starts && r.left() && r.Issued.After(i.Alert.StartsAt)
 		})
@@ -181,9 +200,11 @@ func (st *stepper) startedForAnother(i *Incident) bool {
 // took effect.
 func (i *Incident) revivedByUs(service string) bool {
 	return slices.ContainsFunc(i.Commands, func(r CommandRecord) bool {
-		s, ok := r.Command.Method.Spec()
+		spec, ok := r.Command.Method.Spec()
 		own := r.Command.Service == "" || r.Command.Service == service
-		return ok && s.Revives && own && (r.State == Verified || r.State == Observed) && r.left()
+		revives := ok && spec.Revives && own
+		tookEffect := r.State == Verified || r.State == Observed
+		return revives && r.left() && tookEffect
 	})
 }
 

@@ -90,7 +90,8 @@ func UnmarshalEvent(b []byte) (Event, error) {
 	}
 	kind, ok := kinds()[t.Type]
 	if slices.Contains(retired, t.Type) {
-		kind, ok = Ticked{}, true
+		kind = Ticked{}
+		ok = true
 	}
 	if !ok {
 		return nil, fmt.Errorf("read event: unknown type %q in this version", t.Type)
@@ -103,13 +104,16 @@ func UnmarshalEvent(b []byte) (Event, error) {
 	return v.Elem().Interface().(Event), nil
 }
 
-// Slim is the event without what decides nothing about an incident: of a sample, only the one view that counts, with the
-// groups of the inventory; of a snapshot, only the incident's group in its views; of a readiness check or a poll of a cluster, nothing.
-// Step decides the same with it. A large cluster's views would fill a recording.
+// Slim is the event without what decides nothing about an incident, because a large cluster's views would fill a recording. Step decides
+// the same with it. This remains:
+//   - of a sample, the one view that counts, with the groups of the inventory
+//   - of the views of a snapshot, the incident's group
+//   - of a readiness check or a poll of a cluster, no reading
 func Slim(s State, e Event) Event {
 	switch e := e.(type) {
 	case DryRunDone:
-		e.Snapshots, e.Trials = nil, nil
+		e.Snapshots = nil
+		e.Trials = nil
 		return e
 	case ReadDone:
 		i, _ := s.Incidents.Get(e.Incident)
@@ -201,8 +205,18 @@ type incidentSnapshot struct {
 // Snapshot encodes a state, so that Resume can continue exactly there.
 func Snapshot(s State) ([]byte, error) {
 	out := snapshot{
-		Config: s.Config, Started: s.Started, Clusters: map[string]clusterSnapshot{}, Pauses: s.Pauses, Received: s.LastWatchdog, Silent: s.WatchdogMissing,
-		Epoch: s.Epoch, Queries: s.Queries, Wake: s.wake, MaintenanceDue: s.maintenanceDue, Jumps: s.Jumps, Lapsed: s.lapsed,
+		Config:         s.Config,
+		Started:        s.Started,
+		Clusters:       map[string]clusterSnapshot{},
+		Pauses:         s.Pauses,
+		Received:       s.LastWatchdog,
+		Silent:         s.WatchdogMissing,
+		Epoch:          s.Epoch,
+		Queries:        s.Queries,
+		Wake:           s.wake,
+		MaintenanceDue: s.maintenanceDue,
+		Jumps:          s.Jumps,
+		Lapsed:         s.lapsed,
 	}
 	for _, m := range s.Maintenances {
 		out.Maintenances = append(out.Maintenances, maintenanceSnapshot{*m, m.after})
@@ -233,11 +247,20 @@ func Resume(b []byte, cfg *config.Config) (State, error) {
 	if cfg == nil {
 		cfg = in.Config
 	} else if len(cfg.Receiver.MaintenanceWindows) > 0 {
-		in.MaintenanceDue = in.Started // they may be others
+		in.MaintenanceDue = in.Started // the windows may differ from those of the snapshot
 	}
 	s := State{
-		Started: in.Started, Clusters: map[string]Cluster{}, Pauses: map[string]guard.Pause{}, LastWatchdog: in.Received, WatchdogMissing: in.Silent,
-		Epoch: in.Epoch, Queries: in.Queries, wake: in.Wake, maintenanceDue: in.MaintenanceDue, Jumps: in.Jumps, lapsed: in.Lapsed,
+		Started:         in.Started,
+		Clusters:        map[string]Cluster{},
+		Pauses:          map[string]guard.Pause{},
+		LastWatchdog:    in.Received,
+		WatchdogMissing: in.Silent,
+		Epoch:           in.Epoch,
+		Queries:         in.Queries,
+		wake:            in.Wake,
+		maintenanceDue:  in.MaintenanceDue,
+		Jumps:           in.Jumps,
+		lapsed:          in.Lapsed,
 	}
 	for _, m := range in.Maintenances {
 		m.Maintenance.after = m.After
@@ -247,14 +270,17 @@ func Resume(b []byte, cfg *config.Config) (State, error) {
 		s.Pauses[id] = p
 	}
 	for name, c := range in.Clusters {
-		k := c.Cluster
-		k.Samples, k.Lab = c.Samples, c.Lab
-		s.Clusters[name] = k
+		cluster := c.Cluster
+		cluster.Samples = c.Samples
+		cluster.Lab = c.Lab
+		s.Clusters[name] = cluster
 	}
 	for _, v := range in.VMs {
 		vm := v.VM
 		vm.VMStats = v.Vitals
-		vm.Readiness, vm.early, vm.Answers = v.Readiness, v.Early, v.Answers
+		vm.Readiness = v.Readiness
+		vm.early = v.Early
+		vm.Answers = v.Answers
 		s.VMs = s.VMs.With(v.ID, vm)
 	}
 	for _, i := range in.Incidents {

@@ -14,7 +14,7 @@ import (
 )
 
 // How often snapshots are read before a decision, and how long a guard may hold it. What lasts is read less and less often
-// (patiently), from the first interval to the second.
+// (backoff), from the first interval to the second.
 const (
 	readEvery   = time.Second
 	holdEvery   = 5 * time.Second  // short waits
@@ -32,16 +32,50 @@ const (
 func (st *stepper) input(i *Incident) *guard.Input {
 	vm, _ := st.s.inventory(i.VM)
 	policy := st.s.policy(vm)
-	c, known := st.s.Clusters[i.Cluster], st.s.VMs.of(i.VM)
+	cluster := st.s.Clusters[i.Cluster]
+	known := st.s.VMs.of(i.VM)
 	in := &guard.Input{
-		Now: st.now, Subject: i.Subject, Policy: policy, Group: vm.GroupName(), Incident: i.ID,
-		Opened: i.OpenedAt, StartsAt: i.Alert.StartsAt, FirstAt: i.Alert.FirstAt, FirstSign: i.Alert.FirstSign, Snapshots: i.Snapshots,
-		HoldOff: st.s.Config.Receiver.HoldOff, Started: st.s.Started, LastWatchdog: st.s.lastWatchdog(), Samples: c.Samples,
-		NeverTouch: st.s.Config.NeverTouch(i.VM.Cluster, vm, known.Identity.Binding.VMID),
-		Lab:        c.Lab.Known() && c.Lab.Value, RelaxedLimits: st.s.relaxedLimits[policy], MaxMode: st.s.Config.Cluster(i.Cluster).Mode,
-		Identity: known.Identity, Owners: c.Owners[vm.GroupName()], Info: c.Info,
-		Latched: st.latched(i), LastStorm: c.LastStorm, NotLive: c.NotLive, DrainedNodes: c.DrainedNodes,
-		VMStats: known.VMStats, UnreadableSince: i.UnreadableSince, StoppedSince: i.StoppedSince, StopEvent: i.StopEvent, Names: st.s.names[vm],
+		Now: st.now,
+
+		// The incident.
+		Incident:        i.ID,
+		Subject:         i.Subject,
+		Opened:          i.OpenedAt,
+		StartsAt:        i.Alert.StartsAt,
+		FirstAt:         i.Alert.FirstAt,
+		FirstSign:       i.Alert.FirstSign,
+		Snapshots:       i.Snapshots,
+		UnreadableSince: i.UnreadableSince,
+		StoppedSince:    i.StoppedSince,
+		StopEvent:       i.StopEvent,
+		ByHand:          i.ByHand,
+
+		// The configuration.
+		Policy:        policy,
+		RelaxedLimits: st.s.relaxedLimits[policy],
+		MaxMode:       st.s.Config.Cluster(i.Cluster).Mode,
+		HoldOff:       st.s.Config.Receiver.HoldOff,
+		NeverTouch:    st.s.Config.NeverTouch(i.VM.Cluster, vm, known.Identity.Binding.VMID),
+		Group:         vm.GroupName(),
+		Names:         st.s.names[vm],
+
+		// The receiver.
+		Started:      st.s.Started,
+		LastWatchdog: st.s.lastWatchdog(),
+
+		// The cluster.
+		Samples:      cluster.Samples,
+		Lab:          cluster.Lab.Known() && cluster.Lab.Value,
+		Owners:       cluster.Owners[vm.GroupName()],
+		Info:         cluster.Info,
+		LastStorm:    cluster.LastStorm,
+		NotLive:      cluster.NotLive,
+		DrainedNodes: cluster.DrainedNodes,
+
+		// The VM.
+		Identity: known.Identity,
+		VMStats:  known.VMStats,
+		Latched:  st.latched(i),
 	}
 	in.Rung, _ = i.rung()
 	in.ClockAhead = st.s.Jumps.ahead(st.now)
@@ -51,21 +85,21 @@ func (st *stepper) input(i *Incident) *guard.Input {
 	}
 	in.MaintainedNodes = st.s.maintainedNodes(i.Cluster, st.now)
 	in.RoleMates = st.s.roleMates(i.VM)
-	for _, q := range vm.SQLServers {
-		in.Instances = append(in.Instances, q.Instance)
-		if q.Instance == i.Instance {
-			in.Service = q.ServiceName()
+	for _, server := range vm.SQLServers {
+		in.Instances = append(in.Instances, server.Instance)
+		if server.Instance == i.Instance {
+			in.Service = server.ServiceName()
 		}
 	}
 	if i.Fault.OfService() {
 		st.addService(in, vm)
 	}
-	for _, p := range st.past(i) {
+	for _, attempt := range st.past(i) {
 		switch {
-		case p.Incident == i.ID:
-			in.OwnAttempts = append(in.OwnAttempts, p)
-		case !p.OfService || i.Fault.OfService() || mutantIgnores("separation"):
-			in.Attempts = append(in.Attempts, p)
+		case attempt.Incident == i.ID:
+			in.OwnAttempts = append(in.OwnAttempts, attempt)
+		case !attempt.OfService || i.Fault.OfService() || mutantIgnores("separation"):
+			in.Attempts = append(in.Attempts, attempt)
 		}
 	}
 	in.OtherVMAlerting = func(vm string) bool {
@@ -83,7 +117,7 @@ func (st *stepper) input(i *Incident) *guard.Input {
 	for _, id := range sortedKeys(st.s.Pauses) {
 		in.Pauses = append(in.Pauses, st.s.Pauses[id])
 	}
-	if in.ByHand = i.ByHand; i.ByHand != nil {
+	if i.ByHand != nil {
 		for j := range st.peekOpen(i.VM) {
 			if j.TakenOver != nil && j.ID != i.ID && !j.hiddenFrom(i.Fault) {
 				in.TakenOver = append(in.TakenOver, guard.Takeover{By: j.TakenOver.By, Reason: j.TakenOver.Reason})
@@ -119,23 +153,29 @@ func (s *State) roleMates(id evidence.VM) []guard.RoleMate {
 // the same time as the other one: what failed hours ago is not part of a storm.
 func (st *stepper) otherVMAlerting(vm evidence.VM, about time.Time) bool {
 	return st.hasOpen(vm, func(j *Incident) bool {
-		return !j.Fault.OfService() && j.class().Server == guard.ServerRuns && j.Alert.Firing && j.Alert.StartsAt.Sub(about).Abs() <= together
+		ofRunningServer := !j.Fault.OfService() && j.class().Server == guard.ServerRuns
+		beganTogether := j.Alert.StartsAt.Sub(about).Abs() <= together
+		return ofRunningServer && j.Alert.Firing && beganTogether
 	})
 }
 
-// leftToOperator reports whether a VM has a fault that waits for an operator, and that began long before another one. What waits because many
-// VMs failed at once does not count, however long that lasts.
+// leftToOperator reports whether a VM has a fault that waits for an operator, and that began long before another one. What waits because
+// many VMs failed at once does not count, however long that lasts.
 func (st *stepper) leftToOperator(vm evidence.VM, before time.Time) bool {
 	return st.hasOpen(vm, func(j *Incident) bool {
-		waits := j.Phase == Proposed || j.Phase == Reported || j.Phase == Refused || j.Phase == Escalated && j.HeldBy == ""
-		return waits && !j.Fault.OfService() && before.Sub(j.OpenedAt) > apart
+		noActionFollows := j.Phase == Proposed || j.Phase == Reported || j.Phase == Refused
+		givenUp := j.Phase == Escalated && j.HeldBy == ""
+		waits := noActionFollows || givenUp
+		longBefore := before.Sub(j.OpenedAt) > apart
+		return waits && !j.Fault.OfService() && longBefore
 	})
 }
 
 // stoppedOnPurpose reports whether every SQL Server of a VM is stopped, each on purpose, and the VM has no other fault.
 func (st *stepper) stoppedOnPurpose(id evidence.VM) bool {
 	vm, _ := st.s.inventory(id)
-	stopped, faults := 0, 0
+	stopped := 0
+	faults := 0
 	for j := range st.peekOpen(id) {
 		switch {
 		case j.Fault.OfService():
@@ -148,9 +188,11 @@ func (st *stepper) stoppedOnPurpose(id evidence.VM) bool {
 	return stopped > 0 && stopped == len(vm.SQLServers) && faults == 0
 }
 
+// confirmNeeds lists the readings for the safety checks and for the plan of the present rung.
 func (st *stepper) confirmNeeds(i *Incident, query *evidence.Query) {
 	in := st.input(i)
-	query.Fields = evidence.Unique(guard.Needs(in), in.Rung.Needs(), []evidence.Field{evidence.FieldLogin, evidence.FieldService, evidence.FieldHost})
+	always := []evidence.Field{evidence.FieldLogin, evidence.FieldService, evidence.FieldHost}
+	query.Fields = evidence.Unique(guard.Needs(in), in.Rung.Needs(), always)
 	if in.Rung != "" {
 		query.Prepare = in.Policy.ModeOf(string(in.Rung)) != config.Observe
 		if in.Rung.Kind() != config.OnService {
@@ -186,7 +228,8 @@ func (st *stepper) confirm(i *Incident, snap *evidence.Snapshot) {
 	}
 	st.disprove(i, "the newest reading does not show it healthy") // it may have been healthy before another incident made it wait
 	in := st.input(i)
-	if st.classify(i, in) {
+	classChanged := st.classify(i, in)
+	if classChanged {
 		in = st.input(i)
 	}
 	if len(i.Ladder) == 0 { // the incident that explained it is over, or its ladder was removed during a health check
@@ -198,15 +241,19 @@ func (st *stepper) confirm(i *Incident, snap *evidence.Snapshot) {
 	plan := st.draft(i, in, snap)
 	defer plan.explain(i)
 	in.Plan = func() string { return st.hashNow(i, in, plan) }
-	before, blind := i.Verdicts, i.Phase == Refused && i.askedOn()
+	before := i.Verdicts
+	wasUnreadable := i.Phase == Refused && i.askedOn()
 	i.Verdicts = guard.Evaluate(*in)
 	st.unreadable(i)
-	if blind && i.UnreadableSince.IsZero() && i.Rung > 0 {
-		i.Rung, i.Next = 0, st.now
+	readableAgain := wasUnreadable && i.UnreadableSince.IsZero()
+	if readableAgain && i.Rung > 0 {
+		i.Rung = 0
+		i.Next = st.now
 		st.setPhase(i, Confirming, "The evidence can be read again. Checking the first action")
 		return
 	}
-	switch deliberate, known := guard.Deliberate(i.Verdicts); {
+	deliberate, known := guard.Deliberate(i.Verdicts)
+	switch {
 	case deliberate:
 		i.Deliberate = true
 	case known && i.StoppedSince.IsZero() && snap.Service.Value.State == wmi.ServiceStopped:
@@ -224,35 +271,40 @@ func (st *stepper) confirm(i *Incident, snap *evidence.Snapshot) {
 	}
 	st.count(i, before, i.Verdicts)
 	st.intend(i, in, decisive)
-	why := decisive.Because()
 	switch decisive.Outcome {
 	case guard.Hold:
 		shown, _ := guard.Decide(i.Certain())
-		if st.held(i, shown, shown.Because()); shown.Guard != decisive.Guard && i.Phase != Escalated {
+		st.held(i, shown, shown.Because())
+		if shown.Guard != decisive.Guard && i.Phase != Escalated {
 			i.Next = st.nextRead(i, decisive) // the doubt needs its readings
 		}
 	case guard.Refuse:
-		st.refused(i, in, decisive, why, plan)
+		st.refused(i, in, decisive, decisive.Because(), plan)
 	case guard.Propose:
-		if r := i.Rejected; r != nil && slices.Contains(r.Cases, i.caseNow()) {
-			st.setPhase(i, Refused, r.summary())
-			st.later(i)
-			return
-		}
-		i.Plan = proposal(in, plan)
-		if decisive.Means(guard.GuestStarved) {
-			i.Plan = nil // no rung gives the VM more resources
-		}
-		st.endApproval(i)
-		needs := needsApproval
-		if guard.Any(i.Verdicts, guard.NotApprovable) {
-			needs = needsOperator // an approval would not help
-		}
-		st.setPhase(i, Proposed, needs+why)
-		st.offer(i, in, plan)
-		st.later(i)
+		st.askForApproval(i, in, decisive, plan)
 	case guard.Pass, guard.NotApplicable:
 	}
+}
+
+// askForApproval shows the plan to an operator, unless one has already rejected the same case.
+func (st *stepper) askForApproval(i *Incident, in *guard.Input, decisive guard.Verdict, plan *draft) {
+	if i.Rejected != nil && slices.Contains(i.Rejected.Cases, i.caseNow()) {
+		st.setPhase(i, Refused, i.Rejected.summary())
+		st.later(i)
+		return
+	}
+	i.Plan = proposal(in, plan)
+	if decisive.Means(guard.GuestStarved) {
+		i.Plan = nil // no rung gives the VM more resources
+	}
+	st.endApproval(i)
+	needs := needsApproval
+	if guard.Any(i.Verdicts, guard.NotApprovable) {
+		needs = needsOperator // an approval would not help
+	}
+	st.setPhase(i, Proposed, needs+decisive.Because())
+	st.offer(i, in, plan)
+	st.later(i)
 }
 
 // classify corrects the fault class by what a snapshot shows. The alert only knows that the port refuses, which happens if SQL
@@ -267,7 +319,9 @@ func (st *stepper) classify(i *Incident, in *guard.Input) bool {
 		return false
 	}
 	vm, _ := st.s.inventory(i.VM)
-	i.Fault, i.Ladder, i.Rung = fault, ladder(st.s.policy(vm), fault), 0
+	i.Fault = fault
+	i.Ladder = ladder(st.s.policy(vm), fault)
+	i.Rung = 0
 	st.timeline(i, "fault class changed", fmt.Sprintf("the service and its process show a %s fault", fault))
 	return true
 }
@@ -309,9 +363,14 @@ func (st *stepper) held(i *Incident, v guard.Verdict, why string) {
 		st.timeline(i, "held", why)
 	}
 	_, planned := st.s.running(i.VM, st.now) // a maintenance may take longer, and has an end
-	if since, by := i.HeldSince, i.HeldBy; held > holdLimit && (!planned || i.Phase == Escalated) {
+	excused := planned && i.Phase != Escalated
+	if held > holdLimit && !excused {
+		// The new phase forgets the hold, but this one continues.
+		since := i.HeldSince
+		by := i.HeldBy
 		st.escalate(i, "waited for more than "+display.Duration(holdLimit)+": "+why)
-		i.HeldSince, i.HeldBy = since, by
+		i.HeldSince = since
+		i.HeldBy = by
 		return
 	}
 	i.Next = st.nextRead(i, v)
@@ -342,53 +401,69 @@ func (st *stepper) refused(i *Incident, in *guard.Input, v guard.Verdict, why st
 	st.later(i)
 }
 
-// nextRead is when to read the next snapshot: as soon as the verdict allows, but not too often, and evenly for a class that
-// needs snapshots over a time. These waits count from the start of one snapshot to the start of another, because a failed VM makes each
-// last as long as its time-out. Silence counts until a snapshot's end (G8), so that the last one begins earlier, and ends with the time.
+// nextRead is when to read the next snapshot: as soon as the verdict allows, but not too often. The waits count from the start of one
+// snapshot to the start of the next, because a failed VM makes each last as long as its time-out.
 func (st *stepper) nextRead(i *Incident, v guard.Verdict) time.Time {
 	last := i.Snapshots[len(i.Snapshots)-1]
-	begun := last.Started
-	soonest := latest(v.Until, begun.Add(readEvery))
-	// The end of this wait is known. A guard that needs new evidence says "in a second" instead.
-	ends := !v.Until.IsZero() && !v.Until.Equal(st.now.Add(readEvery))
-	spread := func(over time.Duration) time.Time {
-		every := (over + silentReads - 1) / silentReads // rounded up, or the last snapshot would be a moment too early
-		next := latest(begun.Add(every), st.now.Add(readEvery))
-		if !v.Means(guard.MoreTime) {
-			if ends {
-				return earliest(next, soonest)
-			}
-			return next
+	soonest := latest(v.Until, last.Started.Add(readEvery))
+	// A guard that needs new evidence does not know the end of its wait, and says "in a second" instead.
+	endKnown := !v.Until.IsZero() && !v.Until.Equal(st.now.Add(readEvery))
+
+	if i.class().Observe != nil { // the class needs snapshots that are spread evenly over a time
+		span := st.observeTime(i)
+		every := (span + silentReads - 1) / silentReads // rounded up, or the last snapshot would be a moment too early
+		regular := latest(last.Started.Add(every), st.now.Add(readEvery))
+		switch {
+		case v.Means(guard.MoreTime):
+			return st.nextReadOfSpan(i, v, span, regular)
+		case endKnown:
+			return earliest(regular, soonest)
 		}
-		silence := st.lastSilence(i)
-		if guard.ShownUntil(i.Fault, last).Sub(begun) < silence/2 {
-			silence = 0 // it answers, even if it does not work
-		}
-		until := v.Until
-		if still := st.s.VMs.of(i.VM).VMStats.StillSince; i.class().Idle > 0 && !still.IsZero() {
-			until = latest(until, still.Add(i.class().Idle+diskDelay))
-		}
-		if n := len(i.Snapshots) + 1 - keepSnapshots; n > 0 { // the next one replaces the oldest: the time counts from those that stay
-			until = latest(until, i.Snapshots[n].Started.Add(over))
-		}
-		if until.After(next.Add(2 * silence)) {
-			return next
-		}
-		return latest(until.Add(-silence), st.now.Add(readEvery))
+		return regular
 	}
-	if i.class().Observe != nil {
-		return spread(st.observeTime(i))
-	}
+
 	switch {
 	case v.Means(guard.MoreReadings): // less than a second after the last one, if readings began before the alert
-		if n := len(i.Snapshots) + 1 - keepSnapshots; n > 0 { // the next one replaces the oldest: the time counts from those that stay
-			return latest(v.Until, i.Snapshots[n].Started.Add(readEvery))
+		if oldest, ok := i.oldestAfterNextRead(); ok {
+			return latest(v.Until, oldest.Started.Add(readEvery))
 		}
 		return v.Until
-	case ends: // unless something else ends it earlier
+	case endKnown: // unless something else ends it earlier
 		return earliest(soonest, st.backoff(i.HeldSince, holdEvery, holdSeldom))
 	}
 	return latest(soonest, st.backoff(i.HeldSince, readEvery, holdSeldom))
+}
+
+// nextReadOfSpan is when to read while a fault has to last for a span of time. That is the regular time, unless the end of the span is
+// near. Silence counts until the end of a snapshot (G8), so the last one begins earlier and ends with the span.
+func (st *stepper) nextReadOfSpan(i *Incident, v guard.Verdict, span time.Duration, regular time.Time) time.Time {
+	last := i.Snapshots[len(i.Snapshots)-1]
+	silence := st.lastSilence(i)
+	if guard.ShownUntil(i.Fault, last).Sub(last.Started) < silence/2 {
+		silence = 0 // it answers, even if it does not work
+	}
+	end := v.Until
+	idleSince := st.s.VMs.of(i.VM).VMStats.StillSince
+	if i.class().Idle > 0 && !idleSince.IsZero() {
+		end = latest(end, idleSince.Add(i.class().Idle+diskDelay))
+	}
+	if oldest, ok := i.oldestAfterNextRead(); ok {
+		end = latest(end, oldest.Started.Add(span))
+	}
+	if end.After(regular.Add(2 * silence)) {
+		return regular
+	}
+	return latest(end.Add(-silence), st.now.Add(readEvery))
+}
+
+// oldestAfterNextRead is the oldest snapshot that stays when the next one is added. The time of the fault then counts from it. ok is false
+// if the next one replaces none.
+func (i *Incident) oldestAfterNextRead() (oldest *evidence.Snapshot, ok bool) {
+	replaced := len(i.Snapshots) + 1 - keepSnapshots
+	if replaced <= 0 {
+		return nil, false
+	}
+	return i.Snapshots[replaced], true
 }
 
 // backoff is when to read again what has lasted since a time: after a tenth of that time. So its end is noticed at most a
@@ -428,18 +503,23 @@ func latest(a, b time.Time) time.Time {
 // recordStorm remembers that the newest snapshot of the guards' input shows a storm (G17).
 // Neither the fault of a service nor a VM in maintenance must be the one that makes it a storm.
 func (st *stepper) recordStorm(i *Incident, in *guard.Input) {
-	if n := len(in.Snapshots); n == 0 || !in.Snapshots[n-1].StormCheck.Known() || i.Fault.OfService() || in.Maintenance != nil {
+	if i.Fault.OfService() || in.Maintenance != nil {
 		return
 	}
-	if why, storm := guard.StormSeen(in); storm {
-		c := st.s.Clusters[i.Cluster]
-		if !guard.StormHold(c.LastStorm, st.now) { // or every sweep during a storm would report it again
-			st.emit(LogLine{Message: "storm brake engaged", Keys: []any{"cluster", i.Cluster, "reason", why}})
-			st.audit(nil, audit.Entry{Event: "storm brake engaged", Cluster: i.Cluster, Guard: "G17", Detail: why})
-		}
-		c.LastStorm = st.now
-		st.setCluster(i.Cluster, c, true)
+	if n := len(in.Snapshots); n == 0 || !in.Snapshots[n-1].StormCheck.Known() {
+		return
 	}
+	why, storm := guard.StormSeen(in)
+	if !storm {
+		return
+	}
+	cluster := st.s.Clusters[i.Cluster]
+	if !guard.StormHold(cluster.LastStorm, st.now) { // or every sweep during a storm would report it again
+		st.emit(LogLine{Message: "storm brake engaged", Keys: []any{"cluster", i.Cluster, "reason", why}})
+		st.audit(nil, audit.Entry{Event: "storm brake engaged", Cluster: i.Cluster, Guard: "G17", Detail: why})
+	}
+	cluster.LastStorm = st.now
+	st.setCluster(i.Cluster, cluster, true)
 }
 
 // count counts each verdict that does not pass once, when it begins or changes its reason.
@@ -452,7 +532,8 @@ func (st *stepper) count(i *Incident, before, after []guard.Verdict) {
 			return b.Guard == v.Guard && b.Outcome == v.Outcome && b.Reason == v.Reason
 		}
 		// The place is the same, unless an older version of the program made the verdicts.
-		if known := n < len(before) && same(before[n]) || slices.ContainsFunc(before, same); !known {
+		inSamePlace := n < len(before) && same(before[n])
+		if !inSamePlace && !slices.ContainsFunc(before, same) {
 			st.refusal(i, v)
 		}
 	}
@@ -485,15 +566,20 @@ func (st *stepper) explain() {
 		switch {
 		case leader == nil && i.ExplainedBy != "":
 			i, _ = st.incident(i.ID)
-			open[n], i.ExplainedBy = i, ""
+			open[n] = i
+			i.ExplainedBy = ""
 			if i.current() == nil && i.Phase == Waiting {
 				i.Next = st.now
 				st.setPhase(i, Confirming, "The other fault is over. Checking this one")
 			}
-		case leader != nil && leader.ID != i.ExplainedBy && i.current() == nil && !i.begun():
+		case leader != nil && leader.ID != i.ExplainedBy:
+			if i.current() != nil || i.begun() {
+				continue
+			}
 			i, _ = st.incident(i.ID)
-			open[n], i.ExplainedBy = i, leader.ID
-			i.Asked, i.Next = "", st.now // a reading in progress is no longer needed
+			open[n] = i
+			i.ExplainedBy = leader.ID
+			i.readAfresh(st.now) // a reading in progress is no longer needed
 			why := fmt.Sprintf("caused by the %s fault of %s", leader.Fault, leader.VM.Name)
 			switch {
 			case leader.TakenOver != nil:
@@ -506,6 +592,7 @@ func (st *stepper) explain() {
 	}
 }
 
+// leader is the open incident that another one has to wait for; nil if there is none.
 func (st *stepper) leader(i *Incident, open []*Incident) *Incident {
 	if i.ByHand != nil || i.TakenOver != nil {
 		return nil
@@ -516,12 +603,20 @@ func (st *stepper) leader(i *Incident, open []*Incident) *Incident {
 	mine := i.Fault.Rank()
 	var best *Incident
 	for _, j := range open {
-		if j.ID == i.ID || j.VM != i.VM || (j.Instance != evidence.NoInstance && j.Instance != i.Instance) || !j.stands() {
+		if j.ID == i.ID || j.VM != i.VM {
+			continue
+		}
+		includesInstance := j.Instance == evidence.NoInstance || j.Instance == i.Instance
+		if !includesInstance || !j.stands() {
 			continue
 		}
 		rank := j.Fault.Rank()
-		// two incidents of one class are two alerts about one fault: the older one leads
-		if leads := rank < mine || rank == mine && older(j, i) < 0; leads && (best == nil || rank < best.Fault.Rank()) {
+		olderOfSameClass := rank == mine && older(j, i) < 0 // two alerts about one fault
+		leads := rank < mine || olderOfSameClass
+		if !leads {
+			continue
+		}
+		if best == nil || rank < best.Fault.Rank() {
 			best = j
 		}
 	}
@@ -533,10 +628,10 @@ func (i *Incident) stands() bool {
 	if !i.Alert.Firing {
 		return false
 	}
-	if len(i.Snapshots) > 0 {
-		if a := i.Snapshots[len(i.Snapshots)-1].Alert; a.Known() && !a.Value.Active && !a.Value.Suppressed {
-			return false
-		}
+	if len(i.Snapshots) == 0 {
+		return true
 	}
-	return true
+	alert := i.Snapshots[len(i.Snapshots)-1].Alert
+	gone := alert.Known() && !alert.Value.Active && !alert.Value.Suppressed
+	return !gone
 }

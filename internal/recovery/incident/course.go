@@ -11,8 +11,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 )
 
-// Course is what people need afterwards to judge an incident: what Hypervigil would have done, and who repaired the fault. No action depends
-// on it.
+// Course is what people need afterwards to judge an incident: what Hypervigil would have done, and who repaired the fault. No action
+// depends on it.
 type Course struct {
 	Intent Intent `json:"intent,omitzero"`
 	// ServerStarted is when SQL Server had started before the fault, by its own clock. HungPID is the process that hung.
@@ -38,26 +38,39 @@ func (r CommandRecord) Recovers() bool { return r.left() && !r.Follower }
 
 // intend notes the action if only the mode or a missing approval prevents it. One that needs no approval replaces one that did.
 func (st *stepper) intend(i *Incident, in *guard.Input, decisive guard.Verdict) {
+	onlyMode := decisive.Means(guard.OnlyMode)
+	proposed := decisive.Outcome == guard.Propose && !decisive.Means(guard.GuestStarved)
+	possible := onlyMode || proposed
+	if !possible || i.Intent.Rejected {
+		return
+	}
 	rung, _ := config.RungNamed(string(in.Rung))
-	ask := !decisive.Means(guard.OnlyMode) || rung.Named && in.Policy.Rungs[rung.Name] != config.Act
-	possible := decisive.Means(guard.OnlyMode) || decisive.Outcome == guard.Propose && !decisive.Means(guard.GuestStarved)
-	if possible && !i.Intent.Rejected && (i.Intent.Rung == "" || i.Intent.Ask && !ask) {
+	rungNeedsApproval := rung.Named && in.Policy.Rungs[rung.Name] != config.Act
+	ask := !onlyMode || rungNeedsApproval
+	replaces := i.Intent.Ask && !ask
+	if i.Intent.Rung == "" || replaces {
 		i.Intent = Intent{Rung: in.Rung, At: st.now, Ask: ask}
 	}
 }
 
 // follow notes what a snapshot shows about who repairs the fault.
 func (i *Incident) follow(snap *evidence.Snapshot) {
-	s := snap.Service
-	if i.class().Hangs && i.Phase == Open && s.Known() && s.Value.State == wmi.ServiceRunning {
-		i.HungPID = s.Value.ProcessID
+	service := snap.Service
+	running := service.Known() && service.Value.State == wmi.ServiceRunning
+	stopped := service.Known() && service.Value.State == wmi.ServiceStopped
+	if i.class().Hangs && i.Phase == Open && running {
+		i.HungPID = service.Value.ProcessID
 	}
-	i.SeenStopped = i.SeenStopped || s.Known() && s.Value.State == wmi.ServiceStopped
+	if stopped {
+		i.SeenStopped = true
+	}
 	until, announced := guard.WindowsRecovers(snap.Events.Value, i.Alert.StartsAt)
+	if !announced {
+		return
+	}
 	switch {
-	case !announced:
-	case s.Known() && s.Value.State == wmi.ServiceStopped:
-		i.WindowsRecovers = s.At.Before(until)
+	case stopped:
+		i.WindowsRecovers = service.At.Before(until)
 	case i.Intent.Rung == "" && snap.Started.Before(until.Add(time.Minute)):
 		i.WindowsRecovers = true
 	}
@@ -68,26 +81,33 @@ func (i *Incident) unaided() Healer {
 	if len(i.Snapshots) == 0 {
 		return ByUnknown
 	}
-	c, now := i.class(), i.Snapshots[len(i.Snapshots)-1]
-	same, known := false, true
-	switch started := now.Login.Value.StartTime; {
-	case i.HungPID != 0 && now.Service.Known():
-		same = now.Service.Value.ProcessID == i.HungPID
-	case !i.ServerStarted.IsZero() && !started.IsZero():
-		same = started.Equal(i.ServerStarted)
-	default:
-		known = i.SeenStopped
-	}
+	sameProcess, known := i.runsSameProcess(i.Snapshots[len(i.Snapshots)-1])
+	serverSuffered := i.class().Server != guard.ServerUntouched || i.class().GuestDead
+	restartedByWindows := !sameProcess && i.WindowsRecovers && i.Intent.Rung == ""
+	newProcess := known && !sameProcess
+	neededStart := i.SeenStopped || i.Intent.Rung != "" || i.begun()
 	switch {
-	case same && (c.Server != guard.ServerUntouched || c.GuestDead), !same && i.WindowsRecovers && i.Intent.Rung == "":
+	case sameProcess && serverSuffered, restartedByWindows:
 		return ByItself
-	case known && !same && (i.SeenStopped || i.Intent.Rung != "" || i.begun()):
+	case newProcess && neededStart:
 		return BySomebodyElse
 	}
 	return ByUnknown // anybody may have repaired a cable or ended a load, and Windows starts a service after a boot
 }
 
-// unaidedSummary is the final summary of such an incident.
+// runsSameProcess reports whether a snapshot shows the process from before the fault. known is false if nothing shows that.
+func (i *Incident) runsSameProcess(snap *evidence.Snapshot) (same, known bool) {
+	if i.HungPID != 0 && snap.Service.Known() {
+		return snap.Service.Value.ProcessID == i.HungPID, true
+	}
+	started := snap.Login.Value.StartTime
+	if !i.ServerStarted.IsZero() && !started.IsZero() {
+		return started.Equal(i.ServerStarted), true
+	}
+	return false, i.SeenStopped
+}
+
+// unaidedSummary is the final summary of an incident whose healer unaided has found.
 func (i *Incident) unaidedSummary() string {
 	began := earliest(i.Alert.StartsAt, i.OpenedAt)
 	after := func(t time.Time) string {
@@ -106,10 +126,11 @@ func (i *Incident) unaidedSummary() string {
 	case i.WindowsRecovers:
 		text += ": Windows ran the recovery action of its service"
 	}
+	wouldHaveActed := i.Intent.Rung != "" && !i.Intent.Ask && !i.Intent.Rejected
 	switch {
 	case i.begun():
 		return text + ". Hypervigil had sent " + sent(i) + ", which did not help"
-	case i.Intent.Rung != "" && !i.Intent.Ask && !i.Intent.Rejected && len(i.Commands) == 0:
+	case wouldHaveActed && len(i.Commands) == 0:
 		return text + ". Hypervigil would have " + i.Intent.Rung.Brief(i.Fault).Did + after(i.Intent.At)
 	}
 	return text + ". " + i.sentAside()
