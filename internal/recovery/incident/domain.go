@@ -41,9 +41,12 @@ func (r CommandRecord) repeated() bool {
 // triesBefore lists the starts that a command repeats, oldest first.
 func (i *Incident) triesBefore(r *CommandRecord) []CommandRecord {
 	var tries []CommandRecord
-	for _, b := range i.Commands {
-		if b.repeated() && b.Number < r.Number && b.Command == r.Command && b.Planned.Equal(r.Planned) {
-			tries = append(tries, b)
+	for _, earlier := range i.Commands {
+		if !earlier.repeated() || earlier.Number >= r.Number {
+			continue
+		}
+		if earlier.Command == r.Command && earlier.Planned.Equal(r.Planned) {
+			tries = append(tries, earlier)
 		}
 	}
 	return tries
@@ -60,11 +63,11 @@ func (i *Incident) lastLogged(r *CommandRecord) time.Time {
 
 // nextTry is the start that waits for a domain controller; nil if there is none, or if its final check has begun.
 func (i *Incident) nextTry() *CommandRecord {
-	a := i.unsent()
-	if a == nil || !a.Claimed.IsZero() || len(i.triesBefore(a)) == 0 {
+	r := i.unsent()
+	if r == nil || !r.Claimed.IsZero() || len(i.triesBefore(r)) == 0 {
 		return nil
 	}
-	return a
+	return r
 }
 
 // logonFailed ends a start whose account could not log on, or plans its next try.
@@ -84,10 +87,7 @@ func (st *stepper) logonFailed(i *Incident, r *CommandRecord, logon remedy.Logon
 
 // planTry ends a start that found no domain controller, and puts a new record for it before the rest of the plan.
 func (st *stepper) planTry(i *Incident, r *CommandRecord, logon remedy.Logon, why string) {
-	r.State = Failed
-	r.Cause = remedy.NoDomain
-	r.Why = why
-	r.Ended = st.now
+	r.endAsFailed(st.now, remedy.NoDomain, why)
 	r.Failing = &Failing{Cause: remedy.NoDomain, Logon: true, Logged: logon.At}
 	st.timeline(i, "no domain controller", r.Command.Describe()+": "+why)
 	next := CommandRecord{
@@ -204,7 +204,8 @@ func (st *stepper) againstTries(i *Incident, r *CommandRecord, snap *evidence.Sn
 	}
 	service := remedy.ServiceOf(r.Command, snap).Value
 	automatic := r.Command.Service == st.serviceOf(i, r.Command) && i.ByHand == nil // G31 has seen the start mode Auto
-	if service.StartMode == "Disabled" || (service.StartMode == "Manual" && automatic) {
+	setToManual := automatic && service.StartMode == "Manual"
+	if service.StartMode == "Disabled" || setToManual {
 		return "somebody has set its start mode to " + service.StartMode
 	}
 	if e, again := i.stoppedAgain(r, snap); again {
@@ -274,8 +275,8 @@ func (i *Incident) asCleared(r *CommandRecord, final *evidence.Snapshot) bool {
 		return false
 	}
 	before := remedy.ServiceOf(r.Command, i.Snapshots[len(i.Snapshots)-1]).Value
-	now := remedy.ServiceOf(r.Command, final).Value
-	return now.State == before.State && now.ExitCode == before.ExitCode && now.StartMode == before.StartMode
+	after := remedy.ServiceOf(r.Command, final).Value
+	return after.State == before.State && after.ExitCode == before.ExitCode && after.StartMode == before.StartMode
 }
 
 // loggedOn switches automatic recovery on again after a logon that failed for an unknown reason. The service is healthy, so its password is
@@ -283,7 +284,8 @@ func (i *Incident) asCleared(r *CommandRecord, final *evidence.Snapshot) bool {
 func (st *stepper) loggedOn(i *Incident) {
 	last := i.lastLeft()
 	own := last.Command.Service == st.serviceOf(i, last.Command)
-	if !i.Latches || last.Cause != remedy.UnknownLogon || !own || len(i.Attempts) > 1 {
+	onlyLogonFailed := own && last.Cause == remedy.UnknownLogon && len(i.Attempts) <= 1
+	if !i.Latches || !onlyLogonFailed {
 		return
 	}
 	i.Latches = false

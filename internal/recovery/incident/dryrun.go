@@ -49,7 +49,7 @@ type DryRun struct {
 
 func (DryRun) effect() {}
 
-// DryRunDone is the answer to a DryRun effect: a snapshot for each of its Asks, in their order.
+// DryRunDone is the answer to a DryRun effect: a snapshot for each of its Queries, in their order.
 type DryRunDone struct {
 	At
 	VM        evidence.VM
@@ -75,14 +75,14 @@ func (d DryRunDone) took() (longest time.Duration) {
 // instancesOf lists what a readiness check makes a snapshot about: each SQL Server or, without one, the VM, and then each other service.
 func instancesOf(vm *config.VirtualMachine) []string {
 	var list []string
-	for _, q := range vm.SQLServers {
-		list = append(list, q.Instance)
+	for _, server := range vm.SQLServers {
+		list = append(list, server.Instance)
 	}
 	if len(list) == 0 {
 		list = append(list, evidence.NoInstance)
 	}
-	for _, s := range vm.Services {
-		list = append(list, s.Name)
+	for _, service := range vm.Services {
+		list = append(list, service.Name)
 	}
 	return list
 }
@@ -90,7 +90,10 @@ func instancesOf(vm *config.VirtualMachine) []string {
 // suits reports whether an instance can have a fault. A service without a check cannot be seen to hang.
 func suits(vm *config.VirtualMachine, instance string, fault evidence.Fault) bool {
 	if s := vm.Service(instance); s != nil {
-		return fault == evidence.WindowsService || fault == evidence.WindowsServiceHang && s.Check != ""
+		if fault == evidence.WindowsServiceHang {
+			return s.Check != ""
+		}
+		return fault == evidence.WindowsService
 	}
 	return !fault.OfService() && vm.CanHave(string(fault))
 }
@@ -103,7 +106,9 @@ func (st *stepper) dryRunQueries(id evidence.VM, vm *config.VirtualMachine) []ev
 		// No alert has these labels: this only checks whether an Alertmanager answers.
 		i.Alert = Alert{StartsAt: st.now, Labels: map[string]string{"alertname": "HypervigilRehearsal", "cluster": id.Cluster, "vm": id.Name}}
 		query := st.newQuery(i)
-		query.Timeout, query.AsOperator, query.Rehearsal = rehearseTimeout, true, true
+		query.Timeout = rehearseTimeout
+		query.AsOperator = true
+		query.Rehearsal = true
 		query.Fields = st.dryRunNeeds(i, vm, n == 0)
 		if slices.Contains(query.Fields, evidence.FieldLoads) {
 			query.Timeout = senseTimeout
@@ -124,23 +129,30 @@ func (st *stepper) dryRunQueries(id evidence.VM, vm *config.VirtualMachine) []ev
 // dryRunNeeds lists the readings for all rungs of the policy's ladders, and for actions by hand, that are checked with this
 // instance. Those that act on the whole VM are checked with the first one.
 func (st *stepper) dryRunNeeds(i *Incident, vm *config.VirtualMachine, first bool) []evidence.Field {
-	var parts []evidence.Field
+	var fields []evidence.Field
+	addNeeds := func(in *guard.Input) {
+		if first || in.Rung.Kind() == config.OnService {
+			fields = append(fields, guard.Needs(in)...)
+			fields = append(fields, in.Rung.Needs()...)
+		}
+	}
 	in := st.input(i)
 	for fault := range in.Policy.Ladders {
 		for _, name := range in.Policy.Ladder(fault) {
-			in.Subject.Fault, in.Rung = evidence.Fault(fault), remedy.Rung(name)
-			if suits(vm, i.Instance, in.Subject.Fault) && (first || in.Rung.Kind() == config.OnService) {
-				parts = append(append(parts, guard.Needs(in)...), in.Rung.Needs()...)
+			in.Subject.Fault = evidence.Fault(fault)
+			in.Rung = remedy.Rung(name)
+			if suits(vm, i.Instance, in.Subject.Fault) {
+				addNeeds(in)
 			}
 		}
 	}
 	hand := st.input(st.handIncident(i.Subject, Requested{}))
 	for _, rung := range ManualRungs() {
-		if hand.Rung = rung; first || rung.Kind() == config.OnService {
-			parts = append(append(parts, guard.Needs(hand)...), rung.Needs()...)
-		}
+		hand.Rung = rung
+		addNeeds(hand)
 	}
-	return slices.DeleteFunc(evidence.Unique(parts), func(f evidence.Field) bool { return f == evidence.FieldStopEvents }) // Windows takes long to search that log
+	slow := func(f evidence.Field) bool { return f == evidence.FieldStopEvents } // Windows takes long to search that log
+	return slices.DeleteFunc(evidence.Unique(fields), slow)
 }
 
 // dryRunDone evaluates the actions by hand and, unless an incident is being handled, each rung of the policy's ladders: a VM with
@@ -153,11 +165,11 @@ func (st *stepper) dryRunDone(d DryRunDone) {
 		st.learn(d.VM, &d.Snapshots[n])
 	}
 	vm, ok := st.s.inventory(d.VM)
-	known := *st.s.VMs.of(d.VM)
-	r := known.Readiness
 	if !ok {
 		return
 	}
+	known := *st.s.VMs.of(d.VM)
+	readiness := known.Readiness
 	instances := instancesOf(vm)
 	if len(d.Snapshots) > len(instances) { // a reload has removed one
 		d.Snapshots = d.Snapshots[:len(instances)]
@@ -166,11 +178,12 @@ func (st *stepper) dryRunDone(d DryRunDone) {
 		known.loggedIn(instances[n], snap.Login)
 	}
 	if !st.s.busy(d.VM) {
-		r.At, r.Rungs = st.now, st.readinessOf(d, vm)
-		r.Took = d.took()
+		readiness.At = st.now
+		readiness.Rungs = st.readinessOf(d, vm)
+		readiness.Took = d.took()
 	}
-	r.manual = st.manualActions(d.VM, vm, d.Snapshots)
-	known.Readiness = r
+	readiness.manual = st.manualActions(d.VM, vm, d.Snapshots)
+	known.Readiness = readiness
 	st.setVM(d.VM, known, false)
 	if c, ok := st.s.Clusters[d.VM.Cluster]; ok {
 		c.Seen = c.Seen.checked(d.Snapshots)
@@ -181,7 +194,8 @@ func (st *stepper) dryRunDone(d DryRunDone) {
 // readinessOf evaluates each rung of the policy's ladders.
 func (st *stepper) readinessOf(d DryRunDone, vm *config.VirtualMachine) []RungReadiness {
 	var list []RungReadiness
-	policy, instances := st.s.policy(vm), instancesOf(vm)
+	policy := st.s.policy(vm)
+	instances := instancesOf(vm)
 	for _, fault := range evidence.Faults() {
 		for _, name := range policy.Ladder(string(fault)) {
 			rung := remedy.Rung(name)
@@ -217,12 +231,13 @@ func (st *stepper) rungReadiness(subject evidence.Subject, rung remedy.Rung, sna
 	}
 	r.Verdicts = append(r.Verdicts, st.wouldLeave(i, in)...)
 	r.Unproven = guard.Unproven(r.Verdicts)
-	stopped := false
-	r.Decisive, stopped = guard.Decide(r.Verdicts)
+	decisive, stopped := guard.Decide(r.Verdicts)
+	r.Decisive = decisive
 	r.Ready = !stopped
 	if least, _, ok := guard.LeastAge(subject.Fault, st.timePolicy(i), in.Info); ok {
 		longest := st.longest(subject, rung)
-		if r.Bound = longest == 0; r.Bound {
+		r.Bound = longest == 0
+		if r.Bound {
 			longest = remedy.Longest()
 			if rung.Acts(config.OnNode) {
 				longest = max(longest, remedy.MoveLimit(remedy.Live, snap.Placement.Value.Memory.Value))

@@ -27,7 +27,8 @@ const earlyGap = 3 * readEvery
 // pace is how often, and for how long, early readings are made. gap is earlyGap.
 type pace struct{ every, maximum, gap time.Duration }
 
-// paceOf is the pace for an instance whose connection was lost, or for a whole guest. For that, an alert may need 70 s at the standard speed.
+// paceOf is the pace for an instance whose connection was lost, or for a whole guest. The alert of a guest may need 70 s at the standard
+// speed.
 func paceOf(instance string) pace {
 	if instance == evidence.NoInstance {
 		const every = guard.GuestSpan / silentReads
@@ -36,8 +37,8 @@ func paceOf(instance string) pace {
 	return pace{readEvery, earlyFor, earlyGap}
 }
 
-// ConnectionLost says that SQL Server closed the receiver's connection or is late with its report there. For evidence.NoInstance, the cluster
-// no longer sees the guest's heartbeat.
+// ConnectionLost says that SQL Server closed the receiver's connection or is late with its report there. For evidence.NoInstance, the
+// cluster no longer sees the guest's heartbeat.
 type ConnectionLost struct {
 	At
 	VM       evidence.VM
@@ -74,8 +75,8 @@ func (st *stepper) connectionLost(e ConnectionLost) {
 	}
 }
 
-// heartbeatsLost begins the readings of the guests whose heartbeat the cluster still saw in the sample before, and returns all online groups
-// without one. The flag needs Windows Server 2016 (learn.microsoft.com, "Groups: StatusInformation").
+// heartbeatsLost begins the readings of the guests that have lost their heartbeat since the sample before. It returns all online groups
+// without a heartbeat. The flag needs Windows Server 2016 (learn.microsoft.com, "Groups: StatusInformation").
 func (st *stepper) heartbeatsLost(name string, before map[string]bool, view wmi.View) map[string]bool {
 	silent := map[string]bool{}
 	for _, g := range view.Groups {
@@ -96,7 +97,8 @@ func (st *stepper) heartbeatsLost(name string, before map[string]bool, view wmi.
 func (st *stepper) beginEarly(id evidence.VM, instance string) {
 	vm, ok := st.s.VMs.Get(id)
 	_, inventoried := st.s.inventory(id)
-	if _, begun := vm.early[instance]; !ok || !inventoried || begun {
+	_, begun := vm.early[instance]
+	if !ok || !inventoried || begun {
 		return
 	}
 	vm.early = maps.Clone(vm.early)
@@ -123,7 +125,8 @@ func (st *stepper) checkEarly(vm evidence.VM, instance string, at time.Time) {
 	st.confirmNeeds(i, &query)
 	// Only what shows the fault. The reading after the alert has the rest. If a firewall closes all connections, each VM would
 	// otherwise ask for all other VMs and nodes. Alertmanager does not have the alert yet, which would count against the fault.
-	query.Fields = slices.DeleteFunc(evidence.Unique(guard.FaultNeeds(st.input(i))), func(f evidence.Field) bool { return f == evidence.FieldAlert })
+	needs := evidence.Unique(guard.FaultNeeds(st.input(i)))
+	query.Fields = slices.DeleteFunc(needs, func(f evidence.Field) bool { return f == evidence.FieldAlert })
 	if instance != evidence.NoInstance && wantsWitness(st.s.VMs.of(vm).early[instance].Snapshots) {
 		query.Fields = append(query.Fields, evidence.FieldWitness)
 	}
@@ -139,18 +142,13 @@ func (st *stepper) checkedEarly(e CheckedEarly) {
 	if !ok {
 		return // an alert has arrived
 	}
-	_, known := st.s.inventory(e.VM)
-	over := e.Snapshot.Login.Value.Up
-	if e.Instance == evidence.NoInstance { // other incidents of a dead guest may already be open
-		over = over || e.Snapshot.Guest.Known() || e.Snapshot.Host.Value.Heartbeat == wmi.HeartbeatOK
-	} else {
-		over = over || st.s.busy(e.VM)
-	}
+	_, inventoried := st.s.inventory(e.VM)
 	pace := paceOf(e.Instance)
 	if e.Instance != evidence.NoInstance && guard.Hung(&e.Snapshot) {
 		pace.maximum = earlyForHang
 	}
-	if !known || over || st.now.Sub(kept.Since) > pace.maximum {
+	tooLong := st.now.Sub(kept.Since) > pace.maximum
+	if !inventoried || tooLong || st.endsEarlyReadings(&e) {
 		st.takeEarly(e.VM, e.Instance)
 		return
 	}
@@ -164,6 +162,17 @@ func (st *stepper) checkedEarly(e CheckedEarly) {
 	st.checkEarly(e.VM, e.Instance, e.Snapshot.Started.Add(pace.every))
 }
 
+// endsEarlyReadings reports whether no further early reading is needed: there is a sign of life, or an incident reads for itself.
+func (st *stepper) endsEarlyReadings(e *CheckedEarly) bool {
+	if e.Snapshot.Login.Value.Up {
+		return true
+	}
+	if e.Instance == evidence.NoInstance { // other incidents of a dead guest may already be open
+		return e.Snapshot.Guest.Known() || e.Snapshot.Host.Value.Heartbeat == wmi.HeartbeatOK
+	}
+	return st.s.busy(e.VM)
+}
+
 // continues reports whether readings reach up to a time. If they paused, because the ledger could not be written for a while, SQL Server
 // may have run since, and they do not count.
 func (p pace) continues(snapshots []*evidence.Snapshot, at time.Time) bool {
@@ -172,7 +181,8 @@ func (p pace) continues(snapshots []*evidence.Snapshot, at time.Time) bool {
 	}
 	// On a slow Windows, the newest has taken long, and so does the one that is being read.
 	last := snapshots[len(snapshots)-1]
-	return at.Sub(last.Started) <= max(p.gap, 2*last.Finished.Sub(last.Started)+readEvery)
+	took := last.Finished.Sub(last.Started)
+	return at.Sub(last.Started) <= max(p.gap, 2*took+readEvery)
 }
 
 // takeEarly returns the early readings of an instance or a guest that still count, and forgets them.
@@ -196,7 +206,8 @@ func (st *stepper) takeEarly(id evidence.VM, instance string) []*evidence.Snapsh
 func (st *stepper) adoptEarly(i *Incident) {
 	taken := st.takeEarly(i.VM, i.Instance)
 	if i.class().Hangs {
-		if taken = hungSince(taken); len(taken) > 2 {
+		taken = hungSince(taken)
+		if len(taken) > 2 {
 			taken = []*evidence.Snapshot{taken[0], lastWithWitness(taken)}
 		}
 	}

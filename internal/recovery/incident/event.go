@@ -45,13 +45,13 @@ type Sampled struct {
 	Stalls  stall.List `json:",omitempty"` // of the receiver during the reading
 }
 
-// IdentityVerified is the answer to a Prove effect.
+// IdentityVerified is the answer to a VerifyIdentity effect.
 type IdentityVerified struct {
 	At
 	Identity evidence.Identity `json:"Proof"` // in recordings since 0.1.0
 }
 
-// ReadDone is the answer to a Look effect.
+// ReadDone is the answer to a Read effect.
 type ReadDone struct {
 	At
 	Incident string

@@ -14,10 +14,13 @@ import (
 // has reports whether the configuration still contains a subject.
 func (s *State) has(subject evidence.Subject) bool {
 	vm, ok := s.inventory(subject.VM)
-	if subject.Fault.OfService() {
-		return ok && vm.Service(subject.Instance) != nil
+	if !ok {
+		return false
 	}
-	return ok && (subject.Instance == evidence.NoInstance || vm.SQLServer(subject.Instance) != nil)
+	if subject.Fault.OfService() {
+		return vm.Service(subject.Instance) != nil
+	}
+	return subject.Instance == evidence.NoInstance || vm.SQLServer(subject.Instance) != nil
 }
 
 // orphans closes the open incidents whose VM or instance was removed from the configuration: nothing can be read from them or
@@ -25,10 +28,12 @@ func (s *State) has(subject evidence.Subject) bool {
 func (st *stepper) orphans() {
 	for _, i := range st.open(func(i *Incident) bool { return !st.s.has(i.Subject) }) {
 		for n := range i.Commands {
-			a := &i.Commands[n]
-			switch a.State {
+			r := &i.Commands[n]
+			switch r.State {
 			case Planned, Issued, Unknown, Observed:
-				a.State, a.Why, a.Ended = Failed, "removed from the inventory before it had ended", st.now
+				r.State = Failed
+				r.Why = "removed from the inventory before it had ended"
+				r.Ended = st.now
 			case Verified, Failed:
 			}
 		}
@@ -37,7 +42,10 @@ func (st *stepper) orphans() {
 		} else {
 			i.dropAttempt() // otherwise it would block the VM if that is added again
 		}
-		i.ExplainedBy, i.Asked, i.Next, i.ClosedAt = "", "", time.Time{}, st.now
+		i.ExplainedBy = ""
+		i.Asked = ""
+		i.Next = time.Time{}
+		i.ClosedAt = st.now
 		st.setPhase(i, Reported, "Removed from the inventory while the incident was open, so nothing more is done")
 	}
 }
@@ -81,14 +89,14 @@ func (i *Incident) record(b []byte) {
 // expire deletes what is too old: closed incidents with their actions, and pauses. An incident whose attempts still count for
 // others stays, for a day or until a failure is acknowledged.
 func (st *stepper) expire() {
-	for m := range st.s.Incidents.closed.all() {
+	for closed := range st.s.Incidents.closed.all() {
 		count, bytes := st.s.Incidents.Closed()
-		r := st.s.Config.Receiver.Retention
-		fits := count <= r.ClosedCount && bytes <= r.ClosedBytes
-		if fits && st.now.Sub(m.at) <= r.Closed {
+		retention := st.s.Config.Receiver.Retention
+		fits := count <= retention.ClosedCount && bytes <= retention.ClosedBytes
+		if fits && st.now.Sub(closed.at) <= retention.Closed {
 			break
 		}
-		i := st.peek(m.id) // a working copy has what migrate moved into it
+		i := st.peek(closed.id) // a working copy has what migrate moved into it
 		mayCount := fits && len(i.Attempts) > 0 && st.s.startDoubted(st.now)
 		if mayCount || i.counts(st.now) {
 			continue

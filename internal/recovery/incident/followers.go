@@ -9,8 +9,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 )
 
-// While SQL Server is watched after a crash, no matter who restarted it, the dependent services are started that stop after it (guard.Followers).
-// Such a start is no attempt: it counts for no limit, and its failure calls an operator but latches nothing.
+// Some dependent services stop after a crash of SQL Server (guard.Followers). Hypervigil starts them while it watches SQL Server, no matter
+// who restarted that. Such a start is no attempt: it counts for no limit, and its failure calls an operator but latches nothing.
 
 // followerPlans is how often the start of a follower is planned, if its final check does not let it leave.
 const followerPlans = 5
@@ -18,9 +18,14 @@ const followerPlans = 5
 // mayFollow reports whether the incident looks for followers.
 func (st *stepper) mayFollow(i *Incident) bool {
 	rung, _ := i.rung()
-	return i.class().Server == guard.ServerEnded && !i.Fault.OfService() &&
-		rung == remedy.RestartService && i.Phase == Verifying && !i.HealthyAt.IsZero() &&
-		!i.Deliberate && i.TakenOver == nil && i.ExplainedBy == "" && len(st.s.VMs.of(i.VM).Identity.Baseline[i.Instance].Dependents) > 0
+	serverEnded := i.class().Server == guard.ServerEnded && !i.Fault.OfService()
+	crashed := serverEnded && !i.Deliberate && rung == remedy.RestartService
+	healthyAgain := i.Phase == Verifying && !i.HealthyAt.IsZero()
+	leftToOthers := i.TakenOver != nil || i.ExplainedBy != ""
+	if !crashed || !healthyAgain || leftToOthers {
+		return false
+	}
+	return len(st.s.VMs.of(i.VM).Identity.Baseline[i.Instance].Dependents) > 0
 }
 
 // followerNeeds lists the readings for followers. The guest's log is only read if a dependent service is stopped.
@@ -42,8 +47,8 @@ func (st *stepper) startFollowers(i *Incident) bool {
 		return false
 	}
 	if n := slices.IndexFunc(i.Commands, CommandRecord.failedFollower); n >= 0 {
-		a := i.Commands[n]
-		st.escalate(i, i.What()+" is healthy, but "+a.Command.Service+" stopped after its crash and did not start again: "+a.Why)
+		failed := i.Commands[n]
+		st.escalate(i, i.What()+" is healthy, but "+failed.Command.Service+" stopped after its crash and did not start again: "+failed.Why)
 		return true
 	}
 	if st.hasOpen(i.VM, func(j *Incident) bool { return j.Phase == Acting || j.TakenOver != nil }) {
@@ -51,21 +56,22 @@ func (st *stepper) startFollowers(i *Incident) bool {
 	}
 	in := st.input(i)
 	log := i.Snapshots[len(i.Snapshots)-1].Events
-	comes := log.At.IsZero() || log.Detail == evidence.StillReading
-	if len(guard.StoppedDependents(in)) > 0 && comes {
+	logPending := log.At.IsZero() || log.Detail == evidence.StillReading
+	if len(guard.StoppedDependents(in)) > 0 && logPending {
 		return true // a later snapshot has the log, even if the hold is over
 	}
 	followers := guard.Followers(in)
 	for _, d := range guard.StoppedDependents(in) {
 		note := d.Name + " is stopped. Hypervigil does not start it, because it may not act or because an administrator may have stopped it"
-		if !slices.Contains(followers, d) && !slices.ContainsFunc(i.Timeline, func(e Entry) bool { return e.Detail == note }) {
+		noted := slices.ContainsFunc(i.Timeline, func(e Entry) bool { return e.Detail == note })
+		if !slices.Contains(followers, d) && !noted {
 			st.timeline(i, "left stopped", note)
 		}
 	}
 	var names []string
 	for _, d := range followers {
-		own := st.listed(i, d.Name) && !d.StoppedWithoutError() // its crash has an incident of its own
-		if !own && !i.triedToStart(d.Name) {
+		ownIncident := st.listed(i, d.Name) && !d.StoppedWithoutError() // its crash has an incident of its own
+		if !ownIncident && !i.triedToStart(d.Name) {
 			names = append(names, d.Name)
 		}
 	}
@@ -86,16 +92,18 @@ func (st *stepper) startFollowers(i *Incident) bool {
 // failedFollower reports whether the command was the last try to start a follower, and failed.
 func (r CommandRecord) failedFollower() bool {
 	tried := r.mayHaveLeft() || r.Cause == remedy.NoDomain
-	return r.Follower && r.State == Failed && tried && !r.repeated()
+	failedForGood := r.State == Failed && !r.repeated()
+	return r.Follower && tried && failedForGood
 }
 
 // triedToStart reports whether the incident has started a service, or has planned that too often. If the service is stopped again, that
 // does not follow from the crash.
 func (i *Incident) triedToStart(service string) bool {
 	plans := 0
-	for _, a := range i.Commands {
-		if a.Command.Method == remedy.StartService && a.Command.Service == service {
-			if plans++; a.mayHaveLeft() || plans == followerPlans {
+	for _, r := range i.Commands {
+		if r.Command.Method == remedy.StartService && r.Command.Service == service {
+			plans++
+			if r.mayHaveLeft() || plans == followerPlans {
 				return true
 			}
 		}
@@ -118,9 +126,9 @@ func (st *stepper) dropFollowers(i *Incident, why string) {
 // sentAside is the sentence about the commands of an incident in which Hypervigil did not recover SQL Server.
 func (i *Incident) sentAside() string {
 	var names []string
-	for _, a := range i.Commands {
-		if a.Follower && a.left() {
-			names = append(names, a.Command.Service)
+	for _, r := range i.Commands {
+		if r.Follower && r.left() {
+			names = append(names, r.Command.Service)
 		}
 	}
 	if len(names) == 0 {

@@ -81,15 +81,16 @@ func (st *stepper) rejected(e Rejected) {
 	if mutantIgnores("rejection") {
 		return
 	}
-	r := &Rejection{ID: e.ID, By: e.By, Reason: e.Reason, At: st.now, Plan: e.Plan, Rung: i.Offer.Rung}
+	rejection := &Rejection{ID: e.ID, By: e.By, Reason: e.Reason, At: st.now, Plan: e.Plan, Rung: i.Offer.Rung}
 	if i.Rejected != nil {
-		r.Cases = slices.Clip(i.Rejected.Cases)
+		rejection.Cases = slices.Clip(i.Rejected.Cases)
 	}
-	r.Cases = append(r.Cases, i.caseNow())
-	i.Rejected, i.Intent.Rejected = r, true
+	rejection.Cases = append(rejection.Cases, i.caseNow())
+	i.Rejected = rejection
+	i.Intent.Rejected = true
 	i.Offers++ // an approval of this plan is void
 	st.aboutPlan(i, "rejected", "by "+e.By+": plan ", e.Plan, ", "+e.Reason)
-	st.setPhase(i, Refused, r.summary())
+	st.setPhase(i, Refused, rejection.summary())
 	i.Asked = ""
 	st.later(i)
 }
@@ -124,7 +125,8 @@ func (st *stepper) unrejectable(i *Incident, ok bool, e Rejected) string {
 // takenOver gives an incident to an operator.
 func (st *stepper) takenOver(e TakenOver) {
 	i, ok := st.incident(e.Incident)
-	why, about := "", e.Incident
+	why := ""
+	about := e.Incident
 	switch {
 	case !ok:
 		why = fmt.Sprintf("incident %q does not exist", e.Incident)
@@ -135,8 +137,10 @@ func (st *stepper) takenOver(e TakenOver) {
 	case i.Closed():
 		why = "the incident is closed"
 	default:
-		for _, j := range st.openOf(i.VM, func(j *Incident) bool { return i.awaits(j) }) {
-			why, about = fmt.Sprintf("another incident of this VM has started %s; take over that one", j.Attempts[len(j.Attempts)-1].Rung), j.ID
+		for _, j := range st.openOf(i.VM, i.awaits) {
+			started := j.Attempts[len(j.Attempts)-1].Rung
+			why = fmt.Sprintf("another incident of this VM has started %s; take over that one", started)
+			about = j.ID
 		}
 	}
 	if why != "" {
@@ -146,7 +150,8 @@ func (st *stepper) takenOver(e TakenOver) {
 	if mutantIgnores("takeover") {
 		return
 	}
-	i.TakenOver, i.ExplainedBy = &Takeover{ID: e.ID, By: e.By, Reason: e.Reason, At: st.now}, ""
+	i.TakenOver = &Takeover{ID: e.ID, By: e.By, Reason: e.Reason, At: st.now}
+	i.ExplainedBy = ""
 	st.timeline(i, "taken over", "by "+e.By+": "+e.Reason)
 	st.yield(i)
 }
@@ -167,8 +172,10 @@ func (st *stepper) handedBack(e HandedBack) {
 		st.decline(Declined{ID: e.ID, Incident: e.Incident, Why: why}, audit.Entry{Event: "return declined", By: e.By})
 		return
 	}
-	i.TakenOver, i.Verdicts = nil, nil
-	i.Rung, i.Asked, i.Next = 0, "", st.now
+	i.TakenOver = nil
+	i.Verdicts = nil
+	i.Rung = 0
+	i.readAfresh(st.now)
 	i.Offers++ // an approval from before the takeover is void
 	st.timeline(i, "handed back", "by "+e.By)
 	st.setPhase(i, Confirming, e.By+" handed the incident back. Checking the fault again")
@@ -203,7 +210,9 @@ func (st *stepper) yield(i *Incident) {
 	} else {
 		i.dropAttempt()
 	}
-	i.Failed, i.FailedCause, i.Asked, i.Next = "", "", "", st.now
+	i.Failed = ""
+	i.FailedCause = ""
+	i.readAfresh(st.now)
 	st.setPhase(i, Reported, "")
 }
 
@@ -218,21 +227,33 @@ func (i *Incident) takenSummary() string {
 	return s
 }
 
-// covers reports whether an operator works on the subject of another incident by this one, so that the other has to wait: after a
-// takeover, or because an action by hand interrupts SQL Server. What began after such an action is a fault of its own.
+// covers reports whether incident j has to wait, because an operator works on its subject in this incident. That is so after a takeover,
+// and while an action by hand interrupts SQL Server. What began after such an action is a fault of its own.
 func (i *Incident) covers(j *Incident) bool {
-	acts := i.ByHand != nil && i.pending() && (i.HealthyAt.IsZero() || j.Alert.StartsAt.Before(i.HealthyAt))
-	return i.overlaps(j) && !i.hiddenFrom(j.Fault) && !i.Closed() && (i.TakenOver != nil || acts)
+	if i.Closed() || !i.overlaps(j) || i.hiddenFrom(j.Fault) {
+		return false
+	}
+	if i.TakenOver != nil {
+		return true
+	}
+	runsByHand := i.ByHand != nil && i.pending()
+	beganBeforeHealthy := i.HealthyAt.IsZero() || j.Alert.StartsAt.Before(i.HealthyAt)
+	return runsByHand && beganBeforeHealthy
 }
 
 // overlaps reports whether two incidents are about the same SQL Server, or one of them is about its whole VM.
 func (i *Incident) overlaps(j *Incident) bool {
-	return i.VM == j.VM && (i.Instance == j.Instance || i.Instance == evidence.NoInstance || j.Instance == evidence.NoInstance)
+	if i.VM != j.VM {
+		return false
+	}
+	wholeVM := i.Instance == evidence.NoInstance || j.Instance == evidence.NoInstance
+	return wholeVM || i.Instance == j.Instance
 }
 
 // awaits reports whether another incident has to be taken over instead of this one, because it still sends commands to the same target.
 func (i *Incident) awaits(j *Incident) bool {
-	return j.ID != i.ID && i.overlaps(j) && !j.hiddenFrom(i.Fault) && j.unfinished()
+	sameTarget := i.overlaps(j) && !j.hiddenFrom(i.Fault)
+	return j.ID != i.ID && sameTarget && j.unfinished()
 }
 
 // unfinished reports whether Hypervigil has started an action of the incident and may still send commands.

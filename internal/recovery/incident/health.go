@@ -26,46 +26,49 @@ const (
 var databaseRank = map[string]int{"RECOVERING": 1, "RECOVERY_PENDING": 2, "SUSPECT": 3}
 
 // healthOf compares a snapshot with the subject's last healthy state. why says what is worse, or what could not be read.
-func (st *stepper) healthOf(i *Incident, r *evidence.Snapshot) (h health, why string) {
+func (st *stepper) healthOf(i *Incident, snap *evidence.Snapshot) (h health, why string) {
 	if i.ByHand != nil && i.movedStopped() {
-		return st.groupHealth(i, r)
+		return st.groupHealth(i, snap)
 	}
 	if st.witness(i) != evidence.NoInstance {
-		if h, why := loginHealth(i.Subject, r.Login); h != isHealthy {
+		if h, why := loginHealth(i.Subject, snap.Login); h != isHealthy {
 			return h, why
 		}
 	}
-	if h, why := i.relieved(r); h != isHealthy {
+	if h, why := i.relieved(snap); h != isHealthy {
 		return h, why
 	}
-	if h, why := databaseHealth(st.s.VMs.of(i.VM).Identity.Baseline[st.witness(i)].Databases, r.Login.Value); h != isHealthy {
+	baseline := st.s.VMs.of(i.VM).Identity.Baseline[st.witness(i)]
+	if h, why := databaseHealth(baseline.Databases, snap.Login.Value); h != isHealthy {
 		return h, why
 	}
-	if h, why := st.groupHealth(i, r); h != isHealthy {
+	if h, why := st.groupHealth(i, snap); h != isHealthy {
 		return h, why
 	}
-	switch a := r.Alert; {
-	case i.ByHand != nil: // it has none
+	alert := snap.Alert
+	switch {
+	case i.ByHand != nil: // it has no alert
 		return isHealthy, ""
-	case !a.Known():
+	case !alert.Known():
 		return isUnknown, "no Alertmanager answers whether the alert is over"
-	case a.Value.Active:
+	case alert.Value.Active:
 		return isUnhealthy, "the alert is still active"
-	case a.Value.Suppressed:
+	case alert.Value.Suppressed:
 		return isUnhealthy, "the alert is silenced or inhibited, not gone"
-	case !a.Value.StartsAt.IsZero():
+	case !alert.Value.StartsAt.IsZero():
 		return isUnhealthy, "the alert is still active on one Alertmanager of several"
 	}
 	return isHealthy, ""
 }
 
 // relieved says whether a SQL Server that accepts logins shows that the fault is over. For most classes the login proves it.
-func (i *Incident) relieved(r *evidence.Snapshot) (h health, why string) {
+func (i *Incident) relieved(snap *evidence.Snapshot) (h health, why string) {
 	over := i.class().Over
 	if over == nil {
 		return isHealthy, ""
 	}
-	switch relief := over(r, i.begun()); {
+	relief := over(snap, i.begun())
+	switch {
 	case relief.Over:
 		return isHealthy, ""
 	case relief.Wrong != "":
@@ -76,39 +79,40 @@ func (i *Incident) relieved(r *evidence.Snapshot) (h health, why string) {
 }
 
 // loginProvesRecovery reports whether the login in a snapshot is enough to end the incident.
-func (i *Incident) loginProvesRecovery(r *evidence.Snapshot) bool {
-	h, _ := i.relieved(r)
+func (i *Incident) loginProvesRecovery(snap *evidence.Snapshot) bool {
+	h, _ := i.relieved(snap)
 	return h == isHealthy
 }
 
-func loginHealth(of evidence.Subject, l evidence.Reading[evidence.Login]) (health, string) {
+func loginHealth(of evidence.Subject, login evidence.Reading[evidence.Login]) (health, string) {
 	switch {
-	case !l.Known():
-		return isUnknown, "cannot try " + of.Test() + ": " + l.Describe()
-	case l.Value.Up:
+	case !login.Known():
+		return isUnknown, "cannot try " + of.Test() + ": " + login.Describe()
+	case login.Value.Up:
 		return isHealthy, ""
 	case of.Fault.OfService():
-		return isUnhealthy, guard.DescribeCheck(l.Value)
-	case l.Value.ErrorNumber != 0:
-		return isUnhealthy, fmt.Sprintf("the login fails with error %d", l.Value.ErrorNumber)
-	case l.Value.Reason == dial.Answered:
+		return isUnhealthy, guard.DescribeCheck(login.Value)
+	case login.Value.ErrorNumber != 0:
+		return isUnhealthy, fmt.Sprintf("the login fails with error %d", login.Value.ErrorNumber)
+	case login.Value.Reason == dial.Answered:
 		return isUnhealthy, "the login fails"
 	}
-	return isUnhealthy, "the login fails (" + l.Value.Reason.Describe() + ")"
+	return isUnhealthy, "the login fails (" + login.Value.Reason.Describe() + ")"
 }
 
 // databaseHealth compares the databases' states. A missing one was dropped, renamed or detached by somebody.
-func databaseHealth(before map[string]string, l evidence.Login) (health, string) {
-	if len(before) > 0 && l.Databases == nil {
+func databaseHealth(before map[string]string, login evidence.Login) (health, string) {
+	if len(before) > 0 && login.Databases == nil {
 		return isUnknown, "cannot read the states of its databases"
 	}
 	for _, name := range slices.Sorted(maps.Keys(before)) {
-		was, now := before[name], l.Databases[name]
+		was := before[name]
+		now := login.Databases[name]
 		if databaseRank[now] <= databaseRank[was] {
 			continue
 		}
 		done := ""
-		if p, ok := l.Recovery[name]; ok {
+		if p, ok := login.Recovery[name]; ok {
 			done = fmt.Sprintf(" (%d %% done)", p.Percent)
 		}
 		return isUnhealthy, fmt.Sprintf("database %q is %s%s; it was %s when SQL Server was last healthy", name, now, done, was)
@@ -118,23 +122,27 @@ func databaseHealth(before map[string]string, l evidence.Login) (health, string)
 
 // groupHealth compares the cluster group with its state before our commands. If it is partially online, another resource is
 // down: that of the VM is online, because SQL Server answers.
-func (st *stepper) groupHealth(i *Incident, r *evidence.Snapshot) (health, string) {
+func (st *stepper) groupHealth(i *Incident, snap *evidence.Snapshot) (health, string) {
 	vm, ok := st.s.inventory(i.VM)
 	if !ok {
 		return isUnknown, "the VM is no longer in the inventory"
 	}
-	g, view, ok := r.Group(vm.GroupName())
-	switch m := i.lastMove(); {
-	case !ok:
+	g, view, ok := snap.Group(vm.GroupName())
+	if !ok {
 		return isUnknown, "no node reports the clustered role"
-	case g.State == wmi.GroupPending || g.State == wmi.GroupUnknown, g.State != wmi.GroupOnline && r.Host.Value.Migrating():
+	}
+	move := i.lastMove()
+	undecided := g.State == wmi.GroupPending || g.State == wmi.GroupUnknown
+	migrating := g.State != wmi.GroupOnline && snap.Host.Value.Migrating()
+	switch {
+	case undecided || migrating:
 		return isUnknown, fmt.Sprintf("the cluster is working on clustered role %q, according to %s", g.Name, view.By)
 	case g.State != wmi.GroupOnline && g.State != wmi.GroupPartialOnline:
 		return isUnhealthy, fmt.Sprintf("clustered role %q is %s, not online, according to %s", g.Name, g.State, view.By)
 	case !g.PersistentState && i.GroupBefore.PersistentState:
 		return isUnhealthy, fmt.Sprintf("the cluster would not start clustered role %q automatically any more (PersistentState false)", g.Name)
-	case m != nil && g.Owner != m.To:
-		return isUnhealthy, fmt.Sprintf("clustered role %q is on %s, according to %s, but was moved to %s", g.Name, g.Owner, view.By, m.To)
+	case move != nil && g.Owner != move.To:
+		return isUnhealthy, fmt.Sprintf("clustered role %q is on %s, according to %s, but was moved to %s", g.Name, g.Owner, view.By, move.To)
 	}
 	return isHealthy, "" // unless we moved it, the cluster or an administrator chose its node
 }
@@ -142,8 +150,9 @@ func (st *stepper) groupHealth(i *Incident, r *evidence.Snapshot) (health, strin
 // lastMove is our last move that brought the group to its destination; nil if there was none.
 func (i *Incident) lastMove() *remedy.Command {
 	for n := range slices.Backward(i.Commands) {
-		if a := &i.Commands[n]; a.Command.Method == remedy.MoveGroup && a.State == Verified && a.left() {
-			return &a.Command
+		r := &i.Commands[n]
+		if r.Command.Method == remedy.MoveGroup && r.State == Verified && r.left() {
+			return &r.Command
 		}
 	}
 	return nil

@@ -85,7 +85,7 @@ type Entry struct {
 // CommandState is how far one method call is. Each state is on disk before the next step begins.
 type CommandState string
 
-// The states of an action.
+// The states of a command.
 const (
 	Planned  CommandState = "PLANNED"
 	Issued   CommandState = "ISSUED" // written before the command is sent
@@ -176,7 +176,8 @@ type Incident struct {
 	Summary  string    `json:"summary"` // what is happening, in a sentence
 	OpenedAt time.Time `json:"opened_at"`
 	ClosedAt time.Time `json:"closed_at,omitzero"`
-	// EndUnknown says that nobody knows when the fault ended: the receiver's clock was ahead, or the incident closed together with another one.
+	// EndUnknown says that nobody knows when the fault ended: the receiver's clock was ahead, or the incident closed together with
+	// another one.
 	EndUnknown  bool   `json:"end_unknown,omitempty"`
 	ExplainedBy string `json:"explained_by,omitempty"`
 	Alert       Alert  `json:"alert"`
@@ -210,6 +211,12 @@ type Schedule struct {
 	Asked   Purpose   `json:"asked,omitempty"`
 	QueryID uint64    `json:"ask_id,omitempty"`
 	Next    time.Time `json:"next,omitzero"`
+}
+
+// readAfresh gives up the reading in progress, and makes the next one due now.
+func (s *Schedule) readAfresh(now time.Time) {
+	s.Asked = ""
+	s.Next = now
 }
 
 // Checks is what the step Confirm finds out: the results of the safety checks for the present rung, and why it waits.
@@ -306,7 +313,7 @@ func (i *Incident) pending() bool {
 	return false
 }
 
-// current is the action in progress: the first that is neither verified, observed nor failed.
+// current is the command in progress: the first that is neither verified, observed nor failed.
 func (i *Incident) current() *CommandRecord {
 	for n := range i.Commands {
 		switch i.Commands[n].State {
@@ -318,11 +325,17 @@ func (i *Incident) current() *CommandRecord {
 	return nil
 }
 
-// unsent is the action to send next; nil while the effect of another one is waited for. Only a cancellation does not wait.
+// unsent is the command to send next; nil while the effect of another one is waited for. Only a cancellation does not wait.
 func (i *Incident) unsent() *CommandRecord {
-	a := i.current()
-	if i.Phase != Acting || a == nil || a.State != Planned || i.observed() != nil && a.Command.Method != remedy.CancelOperation {
+	if i.Phase != Acting {
 		return nil
 	}
-	return a
+	next := i.current()
+	if next == nil || next.State != Planned {
+		return nil
+	}
+	if i.observed() != nil && next.Command.Method != remedy.CancelOperation {
+		return nil
+	}
+	return next
 }

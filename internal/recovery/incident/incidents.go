@@ -118,15 +118,19 @@ func (s Incidents) With(i Incident) Incidents { return s.with(&i) }
 
 // with keeps the incident itself, which must not be changed any more.
 func (s Incidents) with(i *Incident) Incidents {
-	id, vm := name(i.ID), machine(i.VM)
+	id := name(i.ID)
+	vm := machine(i.VM)
 	if old, ok := s.byID.get(id); ok && i.sortsLike(old) { // mostly so: only the time of the next reading differs
 		s.byID = s.byID.put(id, i)
-		was, asked := old.nextCheck()
-		next, query := i.nextCheck()
-		if asked && !(query && next.Equal(was)) {
+		was, wasScheduled := old.nextCheck()
+		next, scheduled := i.nextCheck()
+		if wasScheduled && scheduled && next.Equal(was) {
+			return s
+		}
+		if wasScheduled {
 			s.due = s.due.remove(moment{was, i.ID})
 		}
-		if query && !(asked && next.Equal(was)) {
+		if scheduled {
 			s.due = s.due.put(moment{next, i.ID}, none{})
 		}
 		return s
@@ -182,8 +186,12 @@ func (s Incidents) Without(id string) Incidents {
 
 // sortsLike reports whether two versions of an open incident have the same place in all orders but that of the next readings.
 func (i *Incident) sortsLike(old *Incident) bool {
-	return !i.Closed() && !old.Closed() && i.VM == old.VM && i.OpenedAt.Equal(old.OpenedAt) &&
-		(len(i.Attempts) > 0) == (len(old.Attempts) > 0)
+	if i.Closed() || old.Closed() {
+		return false
+	}
+	acted := len(i.Attempts) > 0
+	hadActed := len(old.Attempts) > 0
+	return i.VM == old.VM && i.OpenedAt.Equal(old.OpenedAt) && acted == hadActed
 }
 
 // older orders incidents by when they were opened.

@@ -11,12 +11,13 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 )
 
-// The wall clock can jump: a time service sets it, rightly or wrongly, or the receiver's VM was saved for a while. Nothing shows which of these
-// happened. So the receiver moves its own times along with the clock, in the ledger too, and each wait and each brake keeps the rest of its time.
-// Readings and approvals may be older than they look, and count no more. clock.go is about a clock that was set while the receiver was down.
+// The wall clock can jump: a time service sets it, rightly or wrongly, or the receiver's VM was saved for a while. Nothing shows which of
+// these happened. So the receiver moves its own times along with the clock, in the ledger too. Each wait and each brake keeps the rest of
+// its time. Readings and approvals may be older than they look, and count no more.
+// clock.go is about a clock that was set while the receiver was down.
 
-// ClockJumped says that the wall clock has moved by so much more than the monotonic clock. The driver sends it before any event of the new time,
-// and drops the readings that were in progress.
+// ClockJumped says that the wall clock has moved by so much more than the monotonic clock. The driver sends it before any event of the
+// new time, and drops the readings that were in progress.
 type ClockJumped struct {
 	At
 	By time.Duration
@@ -187,8 +188,8 @@ func (c Cluster) shifted(s shift) Cluster {
 	return c
 }
 
-// shifted is the VM on the new clock. What must not be interrupted keeps its age. A report that nothing goes on is as old as the older of both
-// clocks says.
+// shifted is the VM on the new clock. A report of work that must not be interrupted keeps its age. A report that nothing goes on gets
+// the greater of its ages by the two clocks.
 func (vm VM) shifted(s shift) VM {
 	vm.Identity.At = s.past(vm.Identity.At)
 	vm.Identity.Binding.At = s.past(vm.Identity.Binding.At)
@@ -259,10 +260,10 @@ func (st *stepper) readAgain(i *Incident) {
 // continuous is since when the receiver has watched without a gap.
 func (s *State) continuous() time.Time { return latest(s.Started, s.Jumps.Last) }
 
-// A receiver that starts with a clock that is ahead finds pauses, maintenances and limits that seem to be over. They stay in the ledger for doubtFor,
-// and apply again if the clock is set back.
+// A receiver that starts with a clock that is ahead finds pauses, maintenances and limits that seem to be over. They stay in the ledger
+// for doubtFor, and apply again if the clock is set back.
 
-// startDoubted reports whether that time still runs.
+// startDoubted reports whether the receiver started at most doubtFor ago.
 func (s *State) startDoubted(now time.Time) bool { return now.Sub(s.Started) <= doubtFor }
 
 // setAsideLapsed takes the pauses out of the state that ended while the receiver was down.
@@ -275,7 +276,7 @@ func (st *stepper) setAsideLapsed() {
 	}
 }
 
-// reviveLapsed lets those pauses apply again that have not ended by the new clock.
+// reviveLapsed lets the lapsed pauses apply again that have not ended by the new clock.
 func (st *stepper) reviveLapsed() {
 	for _, p := range st.s.lapsed {
 		if p.Expires.After(st.now) {
@@ -299,7 +300,7 @@ func (st *stepper) resumeMaintenance(m Maintenance) {
 	st.auditMaintenance(&m, "maintenance started", m.Starter(), "again after the clock was set back, until "+m.Until.Format(time.RFC3339))
 }
 
-// expireLapsed ends those pauses for good.
+// expireLapsed ends the lapsed pauses for good.
 func (st *stepper) expireLapsed() {
 	if st.s.startDoubted(st.now) {
 		return

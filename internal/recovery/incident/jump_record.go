@@ -7,8 +7,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/platform/display"
 )
 
-// A restart is the usual cure for a wrong clock. The next process then finds a ledger whose times were moved to the wrong clock. So the ledger
-// also keeps how far the clock has jumped.
+// A restart is the usual cure for a wrong clock. The next process then finds a ledger whose times were moved to the wrong clock. So the
+// ledger also keeps how far the clock has jumped.
 
 // jumpsKey exists for doubtFor after a jump. Earlier releases ignore it.
 const jumpsKey = "jumps"
