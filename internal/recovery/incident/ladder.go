@@ -51,11 +51,13 @@ func (st *stepper) reloadLadder(i *Incident) {
 	}
 }
 
-// onward is the new ladder of an incident for which a command was already sent: up to that rung it stays as it was, and then
-// the rungs follow that the new configuration has after it.
-func (i *Incident) onward(now []remedy.Rung) []remedy.Rung {
-	rungs := slices.Clone(i.Ladder[:min(i.lastRung()+1, len(i.Ladder))])
-	for _, r := range now[slices.Index(now, i.lastLeft().Rung)+1:] {
+// onward is the new ladder of an incident for which a command was already sent. Up to that rung the ladder stays as it was.
+// The rungs that the new configuration has after that one follow.
+func (i *Incident) onward(configured []remedy.Rung) []remedy.Rung {
+	kept := min(i.lastRung()+1, len(i.Ladder))
+	rungs := slices.Clone(i.Ladder[:kept])
+	next := slices.Index(configured, i.lastLeft().Rung) + 1 // 0 if the new configuration lacks that rung
+	for _, r := range configured[next:] {
 		if !slices.Contains(rungs, r) {
 			rungs = append(rungs, r)
 		}
@@ -68,9 +70,9 @@ func (i *Incident) lastRung() int { return max(0, slices.Index(i.Ladder, i.lastL
 
 // lastLeft is the newest command that was sent, or may have been; the zero CommandRecord if there is none.
 func (i *Incident) lastLeft() CommandRecord {
-	for _, a := range slices.Backward(i.Commands) {
-		if a.mayHaveLeft() {
-			return a
+	for _, record := range slices.Backward(i.Commands) {
+		if record.mayHaveLeft() {
+			return record
 		}
 	}
 	return CommandRecord{}
@@ -83,12 +85,12 @@ func (st *stepper) restartLadder(i *Incident) {
 		st.rollback(i, "the configuration has changed")
 	}
 	i.Rung = i.lastRung()
-	held := i.askedOn()
+	stillChecked := i.askedOn()
 	switch i.Phase {
 	case Acting, Verifying, Recovering, Healed:
 		return
 	case Escalated:
-		if i.begun() && !held {
+		if i.begun() && !stillChecked {
 			return
 		}
 	case Open, Confirming, Waiting, Refused, Proposed, Reported:
@@ -114,12 +116,18 @@ func (st *stepper) restartLadder(i *Incident) {
 	st.setPhase(i, Confirming, fmt.Sprintf("The configuration has changed. Checking %s", i.Ladder[i.Rung]))
 }
 
-// failure is why the last rung failed whose command was sent. A dependent service that did not stop does not fail a rung.
+// failure is why the rung of the last sent command failed. A dependent service that did not stop does not fail a rung.
 func (i *Incident) failure() remedy.Cause {
 	rung := i.lastLeft().Rung
-	for _, a := range i.Commands {
-		if a.Rung == rung && a.Cause != "" && !a.repeated() && !cutsOff(a.Cause) && a.Command.Method != remedy.StopService {
-			return a.Cause
+	for _, record := range i.Commands {
+		if record.Rung != rung || record.Cause == "" {
+			continue
+		}
+		if record.repeated() || cutsOff(record.Cause) {
+			continue
+		}
+		if record.Command.Method != remedy.StopService {
+			return record.Cause
 		}
 	}
 	return ""

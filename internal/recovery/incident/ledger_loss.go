@@ -12,8 +12,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 )
 
-// Head identifies the newest entry of an audit record. A receiver keeps it outside the ledger as well, because an old copy of the ledger, or a
-// new one, has forgotten pauses, limits and failed actions, and nothing in it shows that.
+// Head identifies the newest entry of an audit record. A receiver also keeps it outside the ledger. An old copy of the ledger, or a
+// new ledger, has forgotten pauses, limits and failed actions, and nothing inside it shows that.
 type Head struct {
 	Sequence uint64    `json:"sequence"`
 	Hash     string    `json:"hash"`
@@ -30,8 +30,8 @@ type HeadFile struct {
 	Shared bool
 }
 
-// headKey is the record about the file with the head. Its value is the time at which the ledger was new, until it is known whether there was an
-// earlier one. It is the zero time once the file exists. Ledgers of older receivers have no such record.
+// headKey is the record about the file with the head. Until it is known whether there was an earlier ledger, its value is the time at
+// which this one was new. Once the file exists, the value is the zero time. Ledgers of older receivers have no such record.
 const headKey = "head"
 
 // NewLedger is the record of a new ledger until Answered replaces it.
@@ -45,21 +45,26 @@ func (h HeadFile) Answered() Effect {
 	return Put{Key: headKey, Value: time.Time{}}
 }
 
-// Lost compares the records of a ledger, in the order of their keys, with what is beside it. lacks says what the ledger has lost, or why that
-// is unknown; it is empty if the ledger has lost nothing. newSince is when the ledger was new, if only others can know whether there was an
-// earlier one, and zero otherwise.
+// Lost compares the records of a ledger, in the order of their keys, with the file beside it.
+//
+// lacks says what the ledger has lost, or why that is unknown. It is empty if the ledger has lost nothing.
+// newSince is when the ledger was new, if only others can know whether there was an earlier one. Otherwise it is zero.
 func (h HeadFile) Lost(records []Record, now time.Time) (newSince time.Time, lacks string) {
-	newest, same, empty, expected := Record{}, Record{}, true, false
+	var newest Record // the last audit entry
+	var atHead Record // the audit entry with the number of the head
+	empty := true
+	fileExpected := false
 	for _, r := range records {
 		switch {
 		case strings.HasPrefix(r.Key, ledger.Prefix("meta")):
 			continue // the store's own
 		case r.Key == headKey:
-			expected = json.Unmarshal(r.Value, &newSince) != nil || newSince.IsZero()
+			err := json.Unmarshal(r.Value, &newSince)
+			fileExpected = err != nil || newSince.IsZero()
 		case strings.HasPrefix(r.Key, ledger.Prefix("audit")):
 			newest = r
 			if r.Key == audit.Key(h.Head.Sequence) {
-				same = r
+				atHead = r
 			}
 		}
 		empty = false
@@ -67,23 +72,27 @@ func (h HeadFile) Lost(records []Record, now time.Time) (newSince time.Time, lac
 	if empty {
 		newSince = now
 	}
+	hasHead := h.Head.Sequence > 0
 	switch {
 	case h.Problem != "":
-		lacks = fmt.Sprintf("the ledger may be an old copy or a new one: the file %s, which would show it, cannot be read (%s)", h.File, h.Problem)
-	case h.Head.Sequence == 0 && expected && !h.Shared:
+		lacks = fmt.Sprintf("the ledger may be an old copy or a new one: the file %s, which would show it, cannot be read (%s)",
+			h.File, h.Problem)
+	case !hasHead && fileExpected && !h.Shared:
 		lacks = fmt.Sprintf("the ledger may be an old copy: the file %s, which would show it, is missing", h.File)
-	case h.Head.Sequence == 0:
+	case !hasHead: // there is nothing to compare with
 	case empty:
 		lacks = fmt.Sprintf("the ledger is new, but this receiver had one with %d audit entries", h.Head.Sequence)
 	case newest.Key < audit.Key(h.Head.Sequence):
 		lacks = "the ledger is an old copy, whose last audit entries are missing"
-	case same.Key != "":
-		if _, hash, err := audit.Parse(same.Value); err == nil && hash != h.Head.Hash {
+	case atHead.Key != "":
+		if _, hash, err := audit.Parse(atHead.Value); err == nil && hash != h.Head.Hash {
 			lacks = fmt.Sprintf("the ledger is not the one that this receiver had: audit entry %d differs", h.Head.Sequence)
 		}
 	}
-	if lacks != "" && h.Head.Sequence > 0 && slices.ContainsFunc(records, h.noticed) || mutantIgnores("loss") {
-		lacks = "" // by another receiver, which had a newer head
+	// Another receiver, which had a newer head, may have paused everything for this loss already.
+	alreadyNoticed := lacks != "" && hasHead && slices.ContainsFunc(records, h.noticed)
+	if alreadyNoticed || mutantIgnores("loss") {
+		return newSince, ""
 	}
 	return newSince, lacks
 }
@@ -93,8 +102,13 @@ func (h HeadFile) noticed(r Record) bool {
 	if !strings.HasPrefix(r.Key, ledger.Prefix("audit")) {
 		return false
 	}
-	e, _, err := audit.Parse(r.Value)
-	return err == nil && e.Event == "paused" && e.By == lossOwner && e.Epoch != h.Head.Epoch && e.At.After(h.Head.At)
+	entry, _, err := audit.Parse(r.Value)
+	if err != nil {
+		return false
+	}
+	pausedForLoss := entry.Event == "paused" && entry.By == lossOwner
+	byAnotherReceiver := entry.Epoch != h.Head.Epoch
+	return pausedForLoss && byAnotherReceiver && entry.At.After(h.Head.At)
 }
 
 // The pause after a loss. It outlasts a clock that was wrong when it began.
@@ -112,8 +126,9 @@ func LostLedger(lacks string, now time.Time) PauseSet {
 	}}
 }
 
-// outlived reports whether the ledger was lost after the incident's action was decided. Other pauses let an action that has begun finish. After
-// this one, the plan may be an old copy's: it was carried out long ago, and what is stopped now was stopped by an operator.
+// outlived reports whether the ledger was lost after the incident's action was decided. Other pauses let an action that has begun
+// finish. This one does not, because the plan may come from an old copy of the ledger. Such a plan was carried out long ago, and
+// what is stopped now was stopped by an operator.
 func (st *stepper) outlived(i *Incident) bool {
 	return st.s.LedgerLost() && i.ByHand == nil
 }

@@ -120,10 +120,12 @@ func (m *Maintenance) forGuards() guard.Maintenance {
 	return guard.Maintenance{ID: m.ID, Scope: m.Scope(), By: m.Starter(), Reason: m.Reason, Until: m.Until}
 }
 
+// covering is the maintenance that covers something at a time, among those that count; of several, the one that ends last.
 func (s *State) covering(what Maintained, at time.Time, counts func(*Maintenance) bool) (last Maintenance, found bool) {
 	for _, m := range s.Maintenances {
 		if counts(m) && m.End().After(last.End()) && s.covers(m, what, at) {
-			last, found = *m, true
+			last = *m
+			found = true
 		}
 	}
 	return last, found
@@ -143,8 +145,15 @@ func (s *State) covers(m *Maintenance, what Maintained, at time.Time) bool {
 	}
 	owners := s.ownersOf(evidence.VM{Cluster: what.Cluster, Name: what.VM})
 	for n, o := range owners {
-		stays := n == len(owners)-1 || owners[n+1].Since.After(latest(m.Since, at.Add(-LeftNodeFor)))
-		if stays && o.Node == m.Node && !o.Since.After(at) {
+		if o.Node != m.Node || o.Since.After(at) {
+			continue
+		}
+		stillThere := n == len(owners)-1
+		if stillThere {
+			return true
+		}
+		left := owners[n+1].Since
+		if left.After(latest(m.Since, at.Add(-LeftNodeFor))) {
 			return true
 		}
 	}
@@ -224,10 +233,14 @@ func (st *stepper) startMaintenance(m Maintenance) {
 
 // endMaintenance lets the incidents go on. The time for which the maintenance held them is no reason to call an operator.
 func (st *stepper) endMaintenance(m Maintenance, by string) {
-	m.Ended, m.EndedBy = earliest(st.now.UTC(), m.Until), by
+	m.Ended = earliest(st.now.UTC(), m.Until)
+	m.EndedBy = by
 	m.Before, _ = st.s.noted(&m, st.now)
-	if heir := st.handOver(&m); heir != "" && len(m.Before.VMs)+len(m.Before.Nodes) == 0 {
-		m.Before, m.Outcome = nil, &Outcome{At: st.now.UTC(), ContinuedBy: heir}
+	heir := st.handOver(&m)
+	nothingToCompare := len(m.Before.VMs) == 0 && len(m.Before.Nodes) == 0
+	if heir != "" && nothingToCompare {
+		m.Before = nil
+		m.Outcome = &Outcome{At: st.now.UTC(), ContinuedBy: heir}
 	}
 	st.putMaintenance(m)
 	st.auditMaintenance(&m, "maintenance ended", by, m.Reason)
@@ -249,18 +262,19 @@ func (st *stepper) auditMaintenance(m *Maintenance, event, by, detail string) {
 // State.maintenanceDue.
 func (st *stepper) maintain() {
 	var due time.Time
-	again := func(at time.Time) {
-		if due.IsZero() || at.After(st.now) && at.Before(due) {
+	dueAt := func(at time.Time) {
+		sooner := at.After(st.now) && at.Before(due)
+		if due.IsZero() || sooner {
 			due = at
 		}
 	}
-	for _, w := range st.s.Config.Receiver.MaintenanceWindows {
-		start, end := w.Next(st.now)
+	for _, window := range st.s.Config.Receiver.MaintenanceWindows {
+		start, end := window.Next(st.now)
 		if !start.IsZero() && !start.After(st.now) {
-			st.startMaintenance(ofWindow(w, start, end, st.now))
+			st.startMaintenance(ofWindow(window, start, end, st.now))
 			start = end
 		}
-		again(start)
+		dueAt(start)
 	}
 	all := st.s.Maintenances
 	for n, m := range all {
@@ -275,17 +289,23 @@ func (st *stepper) maintain() {
 		if len(all)-n > keepMaintenances {
 			expires = m.Until.Add(LongestMaintenance)
 		}
-		switch {
-		case m.Ended.IsZero():
-			again(m.Until)
-		case m.Outcome == nil && !st.conclude(*m):
-			again(st.s.comparedBy(m))
-		case st.now.Before(expires):
-			again(expires)
-		default:
-			st.s.Maintenances = slices.DeleteFunc(slices.Clone(st.s.Maintenances), func(old *Maintenance) bool { return old.ID == m.ID })
-			st.emit(Delete{Key: maintenanceKey(m.ID)})
+		if m.Ended.IsZero() {
+			dueAt(m.Until)
+			continue
 		}
+		if m.Outcome == nil {
+			concluded := st.conclude(*m)
+			if !concluded {
+				dueAt(st.s.comparedBy(m))
+				continue
+			}
+		}
+		if st.now.Before(expires) {
+			dueAt(expires)
+			continue
+		}
+		st.s.Maintenances = st.s.maintenancesWithout(m.ID)
+		st.emit(Delete{Key: maintenanceKey(m.ID)})
 	}
 	st.s.maintenanceDue = due
 }
@@ -307,9 +327,9 @@ func (st *stepper) maintenanceSampled(cluster string) {
 			continue
 		}
 		if before, changed := st.s.noted(m, st.now); changed {
-			with := *m
-			with.Before = before
-			st.putMaintenance(with)
+			updated := *m
+			updated.Before = before
+			st.putMaintenance(updated)
 		}
 		if !m.Ended.IsZero() {
 			st.maintain() // the comparison may have waited for this sample
@@ -326,7 +346,8 @@ func (st *stepper) setBackMaintenances() {
 			continue
 		}
 		moved := *m
-		moved.Since, moved.Until = m.Since.Add(-ahead), m.Until.Add(-ahead)
+		moved.Since = m.Since.Add(-ahead)
+		moved.Until = m.Until.Add(-ahead)
 		if !m.Ended.IsZero() {
 			moved.Ended = m.Ended.Add(-ahead)
 		}
@@ -344,8 +365,13 @@ func (st *stepper) putMaintenance(m Maintenance) {
 }
 
 func (s *State) setMaintenance(m Maintenance) {
-	s.Maintenances = append(slices.DeleteFunc(slices.Clone(s.Maintenances), func(old *Maintenance) bool { return old.ID == m.ID }), &m)
+	s.Maintenances = append(s.maintenancesWithout(m.ID), &m)
 	slices.SortFunc(s.Maintenances, func(a, b *Maintenance) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.ID, b.ID)) })
+}
+
+// maintenancesWithout is a copy of State.Maintenances that lacks one of them.
+func (s *State) maintenancesWithout(id string) []*Maintenance {
+	return slices.DeleteFunc(slices.Clone(s.Maintenances), func(m *Maintenance) bool { return m.ID == id })
 }
 
 func (s *State) restoreMaintenance(r Record) error {
@@ -354,7 +380,8 @@ func (s *State) restoreMaintenance(r Record) error {
 		return fmt.Errorf("cannot read a maintenance, which may still run: %w", err)
 	}
 	if r.Key != maintenanceKey(m.ID) || m.Cluster == "" || m.Until.IsZero() {
-		return fmt.Errorf("a maintenance lacks its id, cluster or end: id %q, cluster %q, until %s", m.ID, m.Cluster, m.Until.Format(time.RFC3339))
+		return fmt.Errorf("a maintenance lacks its id, cluster or end: id %q, cluster %q, until %s",
+			m.ID, m.Cluster, m.Until.Format(time.RFC3339))
 	}
 	s.setMaintenance(m)
 	return nil
@@ -364,10 +391,10 @@ func (s *State) restoreMaintenance(r Record) error {
 func (st *stepper) inspected(e Inspected) {
 	for _, m := range st.s.Maintenances {
 		if m.awaits(e.VM) && !e.Began.Before(m.Ended) {
-			with := *m
-			with.after = map[string]Inspected{e.VM.Name: e}
-			maps.Copy(with.after, m.after)
-			st.s.setMaintenance(with)
+			updated := *m
+			updated.after = map[string]Inspected{e.VM.Name: e}
+			maps.Copy(updated.after, m.after)
+			st.s.setMaintenance(updated)
 		}
 	}
 	st.maintain()

@@ -95,7 +95,9 @@ func (s *State) inspectFrom(vm evidence.VM) time.Time {
 // inspectOf reads a VM and its guest, whatever an incident says about them.
 func (st *stepper) inspectOf(id evidence.VM, vm *VM, inventoried *config.VirtualMachine) Inspect {
 	query := st.senseOf(id, vm, inventoried).Query
-	query.Fields, query.EventsSince, query.ExtraTimeout = []evidence.Field{evidence.FieldHost, evidence.FieldGuest}, time.Time{}, 0
+	query.Fields = []evidence.Field{evidence.FieldHost, evidence.FieldGuest}
+	query.EventsSince = time.Time{}
+	query.ExtraTimeout = 0
 	return Inspect{Query: query}
 }
 
@@ -104,35 +106,42 @@ func (s *State) comparedBy(m *Maintenance) time.Time {
 	return latest(m.Ended, s.Started).Add(compareWithin)
 }
 
-// noted is Maintenance.Before with what the state adds: VMs that have come onto the node or got their first proof, and nodes that went down.
-func (s *State) noted(m *Maintenance, now time.Time) (b *Before, changed bool) {
-	b = &Before{VMs: map[string]VMBefore{}, Nodes: map[string]NodeBefore{}}
-	maps.Copy(b.VMs, orEmpty(m.Before).VMs)
-	maps.Copy(b.Nodes, orEmpty(m.Before).Nodes)
+// noted is Maintenance.Before with what the state adds: VMs that have come onto the node or got their first proof, and nodes that
+// went down.
+func (s *State) noted(m *Maintenance, now time.Time) (before *Before, changed bool) {
+	before = &Before{VMs: map[string]VMBefore{}, Nodes: map[string]NodeBefore{}}
+	maps.Copy(before.VMs, orEmpty(m.Before).VMs)
+	maps.Copy(before.Nodes, orEmpty(m.Before).Nodes)
 	for _, name := range s.MaintainedVMs(m, now) {
 		id := evidence.VM{Cluster: m.Cluster, Name: name}
-		old, known := b.VMs[name]
-		if _, goesOn := s.heirOf(m, Maintained{Cluster: m.Cluster, VM: name}, now); !known && goesOn {
+		old, known := before.VMs[name]
+		_, hasHeir := s.heirOf(m, Maintained{Cluster: m.Cluster, VM: name}, now)
+		if !known && hasHeir {
 			continue
 		}
-		if !known || m.Ended.IsZero() && len(old.Instances) == 0 && len(s.VMs.of(id).Identity.Baseline) > 0 {
-			b.VMs[name], changed = s.vmBefore(id, now), true
+		gotFirstProof := m.Ended.IsZero() && len(old.Instances) == 0 && len(s.VMs.of(id).Identity.Baseline) > 0
+		if !known || gotFirstProof {
+			before.VMs[name] = s.vmBefore(id, now)
+			changed = true
 		}
 	}
-	for _, n := range s.Clusters[m.Cluster].Seen.Nodes {
-		if !s.covers(m, Maintained{Cluster: m.Cluster, Node: n.Name}, now) {
+	for _, node := range s.Clusters[m.Cluster].Seen.Nodes {
+		what := Maintained{Cluster: m.Cluster, Node: node.Name}
+		if !s.covers(m, what, now) {
 			continue
 		}
-		old, known := b.Nodes[n.Name]
-		if _, goesOn := s.heirOf(m, Maintained{Cluster: m.Cluster, Node: n.Name}, now); !known && goesOn {
+		old, known := before.Nodes[node.Name]
+		_, hasHeir := s.heirOf(m, what, now)
+		if !known && hasHeir {
 			continue
 		}
-		noted := NodeBefore{State: cmp.Or(old.State, nodeState(n)), Left: old.Left || n.State == wmi.NodeDown}
+		noted := NodeBefore{State: cmp.Or(old.State, nodeState(node)), Left: old.Left || node.State == wmi.NodeDown}
 		if !known || noted != old {
-			b.Nodes[n.Name], changed = noted, true
+			before.Nodes[node.Name] = noted
+			changed = true
 		}
 	}
-	return b, changed
+	return before, changed
 }
 
 const nodeUp = "up"
@@ -165,7 +174,7 @@ func (s *State) vmBefore(id evidence.VM, now time.Time) VMBefore {
 		b.Instances[instance] = InstanceBefore{Started: base.StartTime, Dependents: base.Dependents, NotOnline: notOnline, Groups: base.Groups}
 	}
 	for _, name := range sortedKeys(vm.Answers) {
-		if l := vm.Answers[name].Login; l.Known() && !l.Value.Up {
+		if login := vm.Answers[name].Login; login.Known() && !login.Value.Up {
 			b.Down = append(b.Down, name)
 		}
 	}
@@ -184,7 +193,8 @@ func (s *State) ownerAt(id evidence.VM, at time.Time) (node string) {
 
 // conclude compares, unless readings are missing that may still come. It reports whether it did.
 func (st *stepper) conclude(m Maintenance) bool {
-	before, seen := orEmpty(m.Before), st.s.Clusters[m.Cluster].Seen
+	before := orEmpty(m.Before)
+	seen := st.s.Clusters[m.Cluster].Seen
 	var vms []evidence.VM
 	for _, name := range sortedKeys(before.VMs) {
 		if id := (evidence.VM{Cluster: m.Cluster, Name: name}); st.s.inventoried[id] != nil {
@@ -192,7 +202,8 @@ func (st *stepper) conclude(m Maintenance) bool {
 		}
 	}
 	nodesMissing := len(m.VMs) == 0 && seen.At.Before(m.Ended)
-	if st.now.Before(st.s.comparedBy(&m)) && (nodesMissing || slices.ContainsFunc(vms, m.awaits)) {
+	readingsMissing := nodesMissing || slices.ContainsFunc(vms, m.awaits)
+	if readingsMissing && st.now.Before(st.s.comparedBy(&m)) {
 		return false
 	}
 	o := &Outcome{At: st.now.UTC()}
@@ -201,19 +212,25 @@ func (st *stepper) conclude(m Maintenance) bool {
 	} else {
 		o.compareNodes(before.Nodes, seen.Nodes)
 	}
+	recoveryBegun := func(i *Incident) bool { return i.ByHand == nil && i.begun() && !i.Commands[0].Planned.Before(m.Ended) }
 	for _, id := range vms {
-		was, restarted := before.VMs[id.Name], len(o.Restarted)
+		was := before.VMs[id.Name]
+		otherRestarts := len(o.Restarted)
 		o.compareVM(st.s.inventoried[id], was, m.after[id.Name])
 		// A correction of the guest's clock may move the time of its boot a little.
-		if booted := st.s.VMs.of(id).VMStats.PlannedShutdown.Value.LastBoot; !was.Booted.IsZero() && booted.Sub(was.Booted) > time.Minute {
-			o.Restarted = append(o.Restarted[:restarted], id.Name) // in the place of its SQL Servers
+		booted := st.s.VMs.of(id).VMStats.PlannedShutdown.Value.LastBoot
+		rebooted := !was.Booted.IsZero() && booted.Sub(was.Booted) > time.Minute
+		if rebooted {
+			o.Restarted = append(o.Restarted[:otherRestarts], id.Name) // in the place of its SQL Servers
 		}
 		st.compareOwner(o, &m, id)
-		if st.hasOpen(id, func(i *Incident) bool { return i.ByHand == nil && i.begun() && !i.Commands[0].Planned.Before(m.Ended) }) {
+		if st.hasOpen(id, recoveryBegun) {
 			o.note("Hypervigil has begun a recovery on %s", id.Name)
 		}
 	}
-	m.Before, m.after, m.Outcome = nil, nil, o
+	m.Before = nil
+	m.after = nil
+	m.Outcome = o
 	st.putMaintenance(m)
 	st.auditMaintenance(&m, "maintenance checked", "", m.Summary())
 	return true
@@ -242,7 +259,8 @@ func (o *Outcome) compareNodes(before map[string]NodeBefore, nodes []wmi.Node) {
 }
 
 func (st *stepper) compareOwner(o *Outcome, m *Maintenance, id evidence.VM) {
-	from, to := m.Before.VMs[id.Name].Node, st.s.ownerAt(id, st.now)
+	from := m.Before.VMs[id.Name].Node
+	to := st.s.ownerAt(id, st.now)
 	owners := st.s.ownersOf(id)
 	switch {
 	case from == "" || to == "":
@@ -258,13 +276,14 @@ func (o *Outcome) compareVM(vm *config.VirtualMachine, before VMBefore, after In
 		o.problem("%s could not be read in time", vm.Name)
 		return
 	}
-	works := func(what, name string) bool {
-		switch l := after.Logins[name]; {
-		case !l.Known():
-			o.problem("%s on %s could not be checked: %s", what, vm.Name, l.Describe())
-		case !l.Value.Up && slices.Contains(before.Down, name):
+	// checkLogin reports whether an instance or a service works. If it does not, the outcome says so.
+	checkLogin := func(what, name string) bool {
+		switch login := after.Logins[name]; {
+		case !login.Known():
+			o.problem("%s on %s could not be checked: %s", what, vm.Name, login.Describe())
+		case !login.Value.Up && slices.Contains(before.Down, name):
 			o.note("%s on %s is down, as it was before", what, vm.Name)
-		case !l.Value.Up:
+		case !login.Value.Up:
 			o.problem("%s on %s is down", what, vm.Name)
 		default:
 			return true
@@ -272,30 +291,33 @@ func (o *Outcome) compareVM(vm *config.VirtualMachine, before VMBefore, after In
 		return false
 	}
 	reported := map[string]bool{} // the services that stand or fall with an instance, in lower case
-	for _, q := range vm.SQLServers {
-		what, was := "SQL Server", before.Instances[q.Instance]
+	for _, server := range vm.SQLServers {
+		what := "SQL Server"
+		was := before.Instances[server.Instance]
 		if len(vm.SQLServers) > 1 {
-			what += " " + q.Instance
+			what += " " + server.Instance
 		}
-		is, read := after.Identity.Baseline[q.Instance]
+		is, read := after.Identity.Baseline[server.Instance]
 		for _, service := range was.Dependents {
 			reported[strings.ToLower(service)] = !slices.Contains(is.Dependents, service)
 		}
-		switch {
-		case read:
-			o.compareInstance(vm.Name, what, q, was, is)
-		case works(what, q.Instance):
+		if read {
+			o.compareInstance(vm.Name, what, server, was, is)
+			continue
+		}
+		acceptsLogins := checkLogin(what, server.Instance)
+		if acceptsLogins {
 			o.problem("%s on %s accepts logins, but its services and databases could not be read", what, vm.Name)
 		}
 	}
 	for _, service := range vm.Services {
 		if !reported[strings.ToLower(service.Name)] {
-			works("Service "+service.Name, service.Name)
+			checkLogin("Service "+service.Name, service.Name)
 		}
 	}
 }
 
-func (o *Outcome) compareInstance(vm, what string, q *config.SQLServer, was InstanceBefore, is evidence.Baseline) {
+func (o *Outcome) compareInstance(vm, what string, server *config.SQLServer, was InstanceBefore, is evidence.Baseline) {
 	if was.Started.IsZero() {
 		o.note("%s on %s works; its state before is unknown", what, vm)
 		return
@@ -306,31 +328,33 @@ func (o *Outcome) compareInstance(vm, what string, q *config.SQLServer, was Inst
 	for _, service := range was.Dependents {
 		switch {
 		case slices.Contains(is.Dependents, service):
-		case strings.EqualFold(service, q.AgentServiceName()):
+		case strings.EqualFold(service, server.AgentServiceName()):
 			o.problem("SQL Server Agent (%s) on %s is stopped", service, vm)
 		default:
 			o.problem("Service %s on %s is stopped", service, vm)
 		}
 	}
 	for _, name := range sortedKeys(is.Databases) {
-		if state, earlier := is.Databases[name], was.NotOnline[name]; state != online && state != earlier {
+		state := is.Databases[name]
+		earlier := was.NotOnline[name]
+		if state != online && state != earlier {
 			o.problem("Database %s of %s on %s is %s; it was %s", name, what, vm, state, cmp.Or(earlier, online))
 		}
 	}
-	for _, g := range was.Groups {
-		n := slices.IndexFunc(is.Groups, func(other evidence.AvailabilityGroup) bool { return other.Name == g.Name })
+	for _, former := range was.Groups {
+		n := slices.IndexFunc(is.Groups, func(other evidence.AvailabilityGroup) bool { return other.Name == former.Name })
 		if n < 0 {
-			o.problem("%s on %s does not report its replica of %s", what, vm, g.Name)
+			o.problem("%s on %s does not report its replica of %s", what, vm, former.Name)
 			continue
 		}
 		healths := evidence.ReplicaHealths()
-		switch now := is.Groups[n]; {
-		case now.Role == evidence.ReplicaResolving && g.Role != now.Role:
-			o.problem("The replica of %s on %s is %s", g.Name, vm, now.Role)
-		case slices.Index(healths, now.Health) < slices.Index(healths, g.Health):
-			o.problem("The replica of %s on %s is %s; it was %s", g.Name, vm, cmp.Or(now.Health, "in an unknown state"), g.Health)
-		case now.Role == evidence.ReplicaPrimary && g.Role != "" && g.Role != now.Role:
-			o.note("%s has failed over to %s", g.Name, vm)
+		switch replica := is.Groups[n]; {
+		case replica.Role == evidence.ReplicaResolving && former.Role != replica.Role:
+			o.problem("The replica of %s on %s is %s", former.Name, vm, replica.Role)
+		case slices.Index(healths, replica.Health) < slices.Index(healths, former.Health):
+			o.problem("The replica of %s on %s is %s; it was %s", former.Name, vm, cmp.Or(replica.Health, "in an unknown state"), former.Health)
+		case replica.Role == evidence.ReplicaPrimary && former.Role != "" && former.Role != replica.Role:
+			o.note("%s has failed over to %s", former.Name, vm)
 		}
 	}
 }
@@ -356,7 +380,8 @@ func (m *Maintenance) Details(limit int) []string {
 	var lines []string
 	add := func(title string, list []string, between, end string) {
 		if more := len(list) - limit; more > 0 {
-			list, end = slices.Clone(list[:limit]), fmt.Sprintf("%s(%d more)", between, more)
+			list = slices.Clone(list[:limit])
+			end = fmt.Sprintf("%s(%d more)", between, more)
 		}
 		if len(list) > 0 {
 			lines = append(lines, title+": "+strings.Join(list, between)+end)

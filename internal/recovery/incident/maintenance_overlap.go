@@ -7,7 +7,10 @@ import (
 
 // heirOf is the maintenance that still covers something after another one has ended.
 func (s *State) heirOf(m *Maintenance, what Maintained, now time.Time) (Maintenance, bool) {
-	return s.covering(what, now, func(o *Maintenance) bool { return !m.Ended.IsZero() && o.ID != m.ID && o.Running(now) })
+	if m.Ended.IsZero() {
+		return Maintenance{}, false
+	}
+	return s.covering(what, now, func(other *Maintenance) bool { return other.ID != m.ID && other.Running(now) })
 }
 
 // handOver leaves what another maintenance still covers to that one, with the older state to compare with. It reports the ID of the last

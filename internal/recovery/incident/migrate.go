@@ -39,17 +39,19 @@ type machineOf2 struct {
 const claimed CommandState = "CLAIMED"
 
 func (s *schema2) command(r Record) error {
-	var a CommandRecord
-	if err := json.Unmarshal(r.Value, &a); err != nil {
+	var record CommandRecord
+	if err := json.Unmarshal(r.Value, &record); err != nil {
 		return err
 	}
-	if err := a.sound(); err != nil {
+	if err := record.sound(); err != nil {
 		return err
 	}
-	if id, err := names(r.Key, 3); err != nil || id[1] != string(a.Rung) || id[2] != fmt.Sprintf("%03d", a.Number) {
-		return fmt.Errorf("it belongs to action %d of rung %q", a.Number, a.Rung)
+	parts, err := names(r.Key, 3)
+	keyMatches := err == nil && parts[1] == string(record.Rung) && parts[2] == fmt.Sprintf("%03d", record.Number)
+	if !keyMatches {
+		return fmt.Errorf("it belongs to action %d of rung %q", record.Number, record.Rung)
 	}
-	s.commands[r.Key] = a
+	s.commands[r.Key] = record
 	return nil
 }
 
@@ -80,9 +82,9 @@ func (s *schema2) machine(r Record, vm evidence.VM) error {
 	if err := json.Unmarshal(r.Value, &m); err != nil {
 		return err
 	}
-	for _, p := range m.Past {
-		if p.VM != vm || p.Started.IsZero() {
-			return fmt.Errorf("an action in it belongs to %s and began at %s", p.VM, p.Started.Format(time.RFC3339))
+	for _, attempt := range m.Past {
+		if attempt.VM != vm || attempt.Started.IsZero() {
+			return fmt.Errorf("an action in it belongs to %s and began at %s", attempt.VM, attempt.Started.Format(time.RFC3339))
 		}
 	}
 	if len(m.Past) > 0 || m.Latched != "" {
@@ -94,11 +96,11 @@ func (s *schema2) machine(r Record, vm evidence.VM) error {
 // migrate moves all of that into the incidents' records. Limits, cool-downs, rates and latches stay the same.
 func (st *stepper) migrate(old schema2) {
 	for _, key := range sortedKeys(old.commands) {
-		a := old.commands[key]
+		record := old.commands[key]
 		id, _ := ledger.Names(key) // it was valid when it was read
 		if i, ok := st.incident(id[1]); ok {
-			if n := slices.IndexFunc(i.Commands, func(b CommandRecord) bool { return b.Number == a.Number }); n >= 0 {
-				i.Commands[n] = a
+			if n := slices.IndexFunc(i.Commands, func(other CommandRecord) bool { return other.Number == record.Number }); n >= 0 {
+				i.Commands[n] = record
 			}
 		}
 		st.emit(Delete{Key: key})
@@ -107,13 +109,14 @@ func (st *stepper) migrate(old schema2) {
 		st.emit(Delete{Key: key})
 	}
 	for _, m := range old.machines {
-		for _, p := range m.Past {
-			i := st.incidentOf2(p.Incident, m.vm, p.Instance)
-			if i.Closed() && p.Ended.IsZero() {
-				p.Ended = i.ClosedAt
+		for _, attempt := range m.Past {
+			i := st.incidentOf2(attempt.Incident, m.vm, attempt.Instance)
+			if i.Closed() && attempt.Ended.IsZero() {
+				attempt.Ended = i.ClosedAt
 			}
 			i.Attempts = append(i.Attempts, guard.Attempt{
-				Rung: p.Rung, To: p.To, Started: p.Started, Ended: p.Ended, Verified: p.Verified, Lost: p.Lost, Recovering: p.Recovering,
+				Rung: attempt.Rung, To: attempt.To, Started: attempt.Started, Ended: attempt.Ended,
+				Verified: attempt.Verified, Lost: attempt.Lost, Recovering: attempt.Recovering,
 			})
 		}
 		if m.Latched != "" {
@@ -129,7 +132,8 @@ func (st *stepper) incidentOf2(id string, vm evidence.VM, instance string) *Inci
 		return i
 	}
 	i := Incident{
-		ID: id, Subject: evidence.Subject{VM: vm, Instance: instance, Fault: evidence.Service}, Phase: Reported, OpenedAt: st.now, ClosedAt: st.now,
+		ID: id, Subject: evidence.Subject{VM: vm, Instance: instance, Fault: evidence.Service},
+		Phase: Reported, OpenedAt: st.now, ClosedAt: st.now,
 		Summary: "Its record was deleted, but its actions still count for the limits.",
 	}
 	for _, f := range evidence.Faults() {

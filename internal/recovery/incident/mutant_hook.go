@@ -12,7 +12,10 @@ func (st *stepper) mutantSends(id string, i *Incident, r *CommandRecord) bool {
 	if !guard.Mutated(id) {
 		return false
 	}
-	r.State, r.Claimed, r.Agreed, i.Next = Planned, st.now, 0, st.now
+	r.State = Planned
+	r.Claimed = st.now
+	r.Agreed = 0
+	i.Next = st.now
 	return true
 }
 

@@ -52,11 +52,11 @@ func (st *stepper) subject(labels map[string]string) (s evidence.Subject, reason
 	}
 	needed := []string{labelAlert, labelCluster, labelVM, labelInstance, labelFault, labelSeverity}
 	if namesService(labels) {
-		needed = needed[:3]
+		needed = []string{labelAlert, labelCluster, labelVM}
 	}
-	for _, l := range needed {
-		if labels[l] == "" {
-			return evidence.Subject{}, "label_missing", "label " + l + " is missing"
+	for _, label := range needed {
+		if labels[label] == "" {
+			return evidence.Subject{}, "label_missing", "label " + label + " is missing"
 		}
 	}
 	s = evidence.Subject{
@@ -114,26 +114,7 @@ func (st *stepper) firing(subject evidence.Subject, a NotifiedAlert) {
 		}
 	}
 	if len(open) > 0 {
-		i := open[0] // there is one at most
-		if !i.Alert.Firing {
-			st.timeline(i, "alert fires again", "since "+display.Clock(a.StartsAt, st.now))
-		}
-		switch again := !i.HealthyAt.IsZero() && a.StartsAt.After(i.HealthyAt); {
-		case again && i.begun() && i.Phase == Verifying: // a relapse or another fault: the next snapshots will show it
-			i.Healthy, i.Asked, i.Next = 0, "", st.now
-		case again:
-			// A new fault began before the end of the old one was confirmed: nothing that was read before counts any more.
-			st.timeline(i, "not healthy any more", "the alert fired again")
-			i.HealthyAt, i.Healthy = time.Time{}, 0
-		}
-		alert.FirstSign = i.Alert.FirstSign
-		switch {
-		case i.Alert.StartsAt.Equal(alert.StartsAt):
-			alert.FirstAt = i.Alert.FirstAt
-		case alert.FirstSign.IsZero():
-			alert.FirstSign = earliest(i.Alert.StartsAt, i.OpenedAt)
-		}
-		i.Alert = alert
+		st.updateAlert(open[0], alert) // there is one at most
 		return
 	}
 	// A repeated alert does not reopen a closed incident: only one that began later opens a new one (G5).
@@ -148,6 +129,33 @@ func (st *stepper) firing(subject evidence.Subject, a NotifiedAlert) {
 		}
 	}
 	st.begin(subject, alert)
+}
+
+// updateAlert gives an open incident the newest notification of its firing alert.
+func (st *stepper) updateAlert(i *Incident, alert Alert) {
+	if !i.Alert.Firing {
+		st.timeline(i, "alert fires again", "since "+display.Clock(alert.StartsAt, st.now))
+	}
+	beganAfterHealth := !i.HealthyAt.IsZero() && alert.StartsAt.After(i.HealthyAt)
+	switch {
+	case beganAfterHealth && i.begun() && i.Phase == Verifying: // a relapse or another fault: the next snapshots will show it
+		i.Healthy = 0
+		i.Asked = ""
+		i.Next = st.now
+	case beganAfterHealth:
+		// A new fault began before the end of the old one was confirmed: nothing that was read before counts any more.
+		st.timeline(i, "not healthy any more", "the alert fired again")
+		i.HealthyAt = time.Time{}
+		i.Healthy = 0
+	}
+	alert.FirstSign = i.Alert.FirstSign
+	switch {
+	case i.Alert.StartsAt.Equal(alert.StartsAt):
+		alert.FirstAt = i.Alert.FirstAt
+	case alert.FirstSign.IsZero():
+		alert.FirstSign = earliest(i.Alert.StartsAt, i.OpenedAt)
+	}
+	i.Alert = alert
 }
 
 // alerted is the subject that the incident's alert names. The fault class may have been corrected since (classify).
@@ -167,34 +175,39 @@ func (i *Incident) alertedBy(subject evidence.Subject) bool {
 	return i.alerted() == subject
 }
 
-// renamed prepares the incident for the alert of its corrected class, which the rules raise instead of the first one. That
-// the first one has ended proves nothing, so that no snapshot counts less for it.
+// renamed prepares the incident for the alert of its corrected class, which the rules raise instead of the first one. The end of
+// the first alert proves nothing, so the snapshots forget it.
 func (i *Incident) renamed() {
 	i.Snapshots = slices.Clone(i.Snapshots)
-	for n, r := range i.Snapshots {
-		if a := r.Alert; a.Known() && !a.Value.Active && !a.Value.Suppressed {
-			still := *r
-			still.Alert = evidence.Reading[evidence.Alert]{}
-			i.Snapshots[n] = &still
+	for n, snap := range i.Snapshots {
+		alertEnded := snap.Alert.Known() && !snap.Alert.Value.Active && !snap.Alert.Value.Suppressed
+		if alertEnded {
+			withoutAlert := *snap
+			withoutAlert.Alert = evidence.Reading[evidence.Alert]{}
+			i.Snapshots[n] = &withoutAlert
 		}
 	}
 }
 
-// maxLinger is how long Alertmanager may report an alert whose fault has ended. Prometheus limits each alert to four times its resend delay of
-// a minute, and renews it while it fires (prometheus/prometheus, rules/alerting.go).
+// maxLinger is how long Alertmanager may report an alert whose fault has ended. Prometheus limits each alert to four times its resend
+// delay of a minute, and renews it while it fires (prometheus/prometheus, rules/alerting.go).
 const maxLinger = 5 * time.Minute
 
-// isAbout reports whether an alert that began at this time belongs to the incident's fault. It does if it began before the fault ended. If that is
-// unknown, only the same alert surely does. Another one that still fires long after the end is new: the clock of the receiver was ahead of that of
-// Prometheus.
+// isAbout reports whether an alert that began at this time belongs to the incident's fault. It does if it began before the fault ended.
 func (i Incident) isAbout(began, now time.Time) bool {
-	// Round removes the monotonic time, which does not show that the clock was set back.
-	end, same := i.lastEnd().Round(0), began.Equal(i.Alert.StartsAt)
+	sameAlert := began.Equal(i.Alert.StartsAt)
 	if i.EndUnknown {
-		return same
+		return sameAlert
 	}
-	since := now.Round(0).Sub(end)
-	return !began.After(end) && (same || since >= 0 && since < maxLinger)
+	// Round removes the monotonic time, which does not show that the clock was set back.
+	end := i.lastEnd().Round(0)
+	if began.After(end) {
+		return false
+	}
+	// Another alert that still fires long after the end is new: the receiver's clock was ahead of that of Prometheus.
+	sinceEnd := now.Round(0).Sub(end)
+	mayLinger := sinceEnd >= 0 && sinceEnd < maxLinger
+	return sameAlert || mayLinger
 }
 
 // lastEnd is when the incident's last action ended or, if later, when SQL Server was seen healthy. An alert that began before
@@ -211,8 +224,8 @@ func (i Incident) lastEnd() time.Time {
 // begin opens an incident.
 func (st *stepper) begin(subject evidence.Subject, alert Alert) {
 	vm, _ := st.s.inventory(subject.VM)
-	i := st.enter(Incident{Subject: subject, Alert: alert, Ladder: ladder(st.s.policy(vm), subject.Fault)},
-		fmt.Sprintf("%s has been firing since %s", alert.Name, display.Clock(alert.StartsAt, st.now)))
+	summary := fmt.Sprintf("%s has been firing since %s", alert.Name, display.Clock(alert.StartsAt, st.now))
+	i := st.enter(Incident{Subject: subject, Alert: alert, Ladder: ladder(st.s.policy(vm), subject.Fault)}, summary)
 	if len(i.Ladder) == 0 {
 		st.noLadder(i)
 	}
@@ -222,16 +235,20 @@ func (st *stepper) begin(subject evidence.Subject, alert Alert) {
 }
 
 // enter adds a new incident to the state.
-func (st *stepper) enter(begun Incident, summary string) *Incident {
-	vm, _ := st.s.inventory(begun.VM)
-	begun.ID = fmt.Sprintf("%s.%s.%s.%s.%s", begun.Cluster, begun.VM.Name, begun.Instance, begun.Fault, st.now.UTC().Format("20060102T150405.000"))
-	begun.OpenedAt, begun.Next, begun.Policy = st.now, st.now, vm.Policy
-	st.s.Incidents = st.s.Incidents.With(begun)
-	i := st.adopt(begun)
+func (st *stepper) enter(opened Incident, summary string) *Incident {
+	vm, _ := st.s.inventory(opened.VM)
+	stamp := st.now.UTC().Format("20060102T150405.000")
+	opened.ID = fmt.Sprintf("%s.%s.%s.%s.%s", opened.Cluster, opened.VM.Name, opened.Instance, opened.Fault, stamp)
+	opened.OpenedAt = st.now
+	opened.Next = st.now
+	opened.Policy = vm.Policy
+	st.s.Incidents = st.s.Incidents.With(opened)
+	i := st.adopt(opened)
 	st.setPhase(i, Open, summary)
 	i.ServerStarted = st.s.VMs.of(i.VM).Identity.Baseline[st.witness(i)].StartTime
+	beforeAlert := i.Alert.StartsAt.Add(-time.Minute)
 	for _, o := range st.owners(i) {
-		if i.OwnerBefore == "" || !o.Since.After(i.Alert.StartsAt.Add(-time.Minute)) {
+		if i.OwnerBefore == "" || !o.Since.After(beforeAlert) {
 			i.OwnerBefore = o.Node
 		}
 	}

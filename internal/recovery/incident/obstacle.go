@@ -35,14 +35,21 @@ func (s *State) ServiceRecovery(id evidence.VM, service string, now time.Time) R
 	if !ok || s.policy(vm) == nil {
 		return out
 	}
-	policy, subject, first := s.policy(vm), evidence.Subject{VM: id, Instance: evidence.NoInstance}, remedy.Rung("")
-	for _, c := range guard.Classes() {
-		if c.Fault.OfService() != (service != "") {
+	policy := s.policy(vm)
+	subject := evidence.Subject{VM: id, Instance: evidence.NoInstance}
+	aboutService := service != ""
+	var first remedy.Rung // the first action with the highest mode
+	for _, class := range guard.Classes() {
+		if class.Fault.OfService() != aboutService {
 			continue
 		}
-		for _, name := range policy.Ladder(string(c.Fault)) {
-			if mode := policy.ModeOf(name).AtMost(s.Config.Cluster(id.Cluster).Mode); mode.AtMost(out.Mode) != mode {
-				out.Mode, subject.Fault, first = mode, c.Fault, remedy.Rung(name)
+		for _, name := range policy.Ladder(string(class.Fault)) {
+			mode := policy.ModeOf(name).AtMost(s.Config.Cluster(id.Cluster).Mode)
+			allowsMore := mode.AtMost(out.Mode) != mode
+			if allowsMore {
+				out.Mode = mode
+				subject.Fault = class.Fault
+				first = remedy.Rung(name)
 			}
 		}
 	}
@@ -50,7 +57,7 @@ func (s *State) ServiceRecovery(id evidence.VM, service string, now time.Time) R
 		return out
 	}
 	switch {
-	case service != "":
+	case aboutService:
 		subject.Instance = service
 	case first.Kind() == config.OnService && len(vm.SQLServers) > 0:
 		subject.Instance = vm.SQLServers[0].Instance
@@ -62,7 +69,8 @@ func (s *State) ServiceRecovery(id evidence.VM, service string, now time.Time) R
 		return out
 	}
 	for _, r := range s.VMs.of(id).Readiness.Rungs {
-		if r.Fault == subject.Fault && r.Rung == first && r.Instance == subject.Instance && !r.Ready && !r.Decisive.Passing() {
+		sameAction := r.Fault == subject.Fault && r.Rung == first && r.Instance == subject.Instance
+		if sameAction && !r.Ready && !r.Decisive.Passing() {
 			out.Obstacle = r.Decisive
 		}
 	}

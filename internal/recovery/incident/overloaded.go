@@ -13,24 +13,25 @@ func (s *State) Overload() string {
 	if s.Overloaded == 0 {
 		return ""
 	}
-	return "Hypervigil is overloaded: it could not run for " + display.Duration(s.Overloaded) + " of the last " + display.Duration(stall.Window)
+	return "Hypervigil is overloaded: it could not run for " + display.Duration(s.Overloaded) +
+		" of the last " + display.Duration(stall.Window)
 }
 
 // ReadinessOf is the readiness of a VM as operators see it. While the receiver is overloaded, no action is ready.
 func (s *State) ReadinessOf(vm VM) Readiness {
-	r := vm.Readiness
+	readiness := vm.Readiness
 	if s.Overloaded == 0 {
-		return r
+		return readiness
 	}
-	v := guard.Verdict{Guard: "load", Name: "load of Hypervigil", Outcome: guard.Hold, Reason: "overloaded", Detail: s.Overload()}
-	r.Rungs = slices.Clone(r.Rungs)
-	for n := range r.Rungs {
-		rung := &r.Rungs[n]
-		rung.Verdicts = append(slices.Clip(rung.Verdicts), v)
+	overloaded := guard.Verdict{Guard: "load", Name: "load of Hypervigil", Outcome: guard.Hold, Reason: "overloaded", Detail: s.Overload()}
+	readiness.Rungs = slices.Clone(readiness.Rungs)
+	for n := range readiness.Rungs {
+		rung := &readiness.Rungs[n]
+		rung.Verdicts = append(slices.Clip(rung.Verdicts), overloaded)
 		if rung.Ready || rung.Decisive.Outcome == guard.Propose {
 			rung.Ready = false
-			rung.Decisive = v
+			rung.Decisive = overloaded
 		}
 	}
-	return r
+	return readiness
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 )
 
-// draft is what the present rung of an incident would do, according to one snapshot. It is planned when its commands are needed first, and only
-// once.
+// draft is what the present rung of an incident would do, according to one snapshot. It is planned only once, when its commands
+// are first needed.
 type draft struct {
 	rung    remedy.Rung
 	from    func() (remedy.Case, []guard.Candidate)
@@ -41,7 +41,9 @@ func (st *stepper) draft(i *Incident, in *guard.Input, snap *evidence.Snapshot) 
 func (d *draft) commands() ([]remedy.Command, error) {
 	if !d.planned {
 		c, nodes := d.from()
-		d.planned, d.to, d.nodes = true, c.Destination, nodes
+		d.planned = true
+		d.to = c.Destination
+		d.nodes = nodes
 		d.list, d.err = remedy.Plan(d.rung, c)
 	}
 	return d.list, d.err

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/platform/stall"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
@@ -27,7 +28,7 @@ type PollVM struct{ Query evidence.Query }
 
 func (PollVM) effect() {}
 
-// VMPolled is the answer to a Sense effect.
+// VMPolled is the answer to a PollVM effect.
 type VMPolled struct {
 	At
 	VMStats evidence.VMStats `json:"Vitals"`     // in recordings since 0.1.0
@@ -41,29 +42,9 @@ func (st *stepper) vmPolled(v VMPolled) {
 	if !ok {
 		return
 	}
-	inventoried, ok := st.s.inventory(v.VMStats.VM)
-	if ok {
+	if inventoried, ok := st.s.inventory(v.VMStats.VM); ok {
 		st.recheck(v.VMStats, vm.Answers)
-		vm.Access = vm.Access.after(v.VMStats.PlannedShutdown.At, v.VMStats.PlannedShutdown.Failure)
-		old := vm.VMStats
-		vm.VMStats = old.Counted(v.VMStats.Disks)
-		vm.VMStats.VM, vm.VMStats.Work = v.VMStats.VM, map[string]evidence.Reading[evidence.Work]{}
-		if v.VMStats.PlannedShutdown.Known() {
-			vm.VMStats.PlannedShutdown = v.VMStats.PlannedShutdown
-		}
-		for _, q := range inventoried.SQLServers {
-			vm.loggedIn(q.Instance, v.VMStats.Logins[q.Instance])
-			if r := v.VMStats.Work[q.Instance]; r.Known() {
-				vm.databases(q.Instance, r.Value.Databases, r.Value.Restore, r.At)
-				r.Value.Databases = nil
-				vm.VMStats.Work[q.Instance] = r
-			} else if r, ok := old.Work[q.Instance]; ok {
-				vm.VMStats.Work[q.Instance] = r
-			}
-		}
-		for _, s := range inventoried.Services {
-			vm.loggedIn(s.Name, v.VMStats.Logins[s.Name])
-		}
+		vm.addPolled(v.VMStats, inventoried)
 	}
 	underway := vm.VMStats.Underway()
 	changed := !vm.Underway.Covers(underway)
@@ -73,13 +54,43 @@ func (st *stepper) vmPolled(v VMPolled) {
 	st.setVM(v.VMStats.VM, vm, changed)
 }
 
+// addPolled adds a background reading to what is known of the VM.
+func (vm *VM) addPolled(polled evidence.VMStats, inventoried *config.VirtualMachine) {
+	vm.Access = vm.Access.after(polled.PlannedShutdown.At, polled.PlannedShutdown.Failure)
+	old := vm.VMStats
+	vm.VMStats = old.Counted(polled.Disks)
+	vm.VMStats.VM = polled.VM
+	vm.VMStats.Work = map[string]evidence.Reading[evidence.Work]{}
+	if polled.PlannedShutdown.Known() {
+		vm.VMStats.PlannedShutdown = polled.PlannedShutdown
+	}
+	for _, server := range inventoried.SQLServers {
+		instance := server.Instance
+		vm.loggedIn(instance, polled.Logins[instance])
+		if work := polled.Work[instance]; work.Known() {
+			vm.databases(instance, work.Value.Databases, work.Value.Restore, work.At)
+			work.Value.Databases = nil
+			vm.VMStats.Work[instance] = work
+		} else if earlier, ok := old.Work[instance]; ok {
+			vm.VMStats.Work[instance] = earlier
+		}
+	}
+	for _, service := range inventoried.Services {
+		vm.loggedIn(service.Name, polled.Logins[service.Name])
+	}
+}
+
 // recheck reads an incident now if another reading finds that its subject works again. One that waits is read only every 30 s, and would
 // call for an operator until then.
 func (st *stepper) recheck(polled evidence.VMStats, before map[string]Answer) {
 	outdated := func(i *Incident) bool {
 		witness := st.witness(i)
-		l, a := polled.Logins[witness], before[witness]
-		return l.Known() && l.Value.Up && !a.Failing.IsZero() && l.At.After(a.Login.At) && i.Asked == "" && i.Next.After(st.now.Add(holdEvery))
+		login := polled.Logins[witness]
+		previous := before[witness]
+		works := login.Known() && login.Value.Up
+		failedBefore := !previous.Failing.IsZero() && login.At.After(previous.Login.At)
+		nextReadingIsFar := i.Asked == "" && i.Next.After(st.now.Add(holdEvery))
+		return works && failedBefore && nextReadingIsFar
 	}
 	for _, i := range st.openOf(polled.VM, outdated) {
 		i.Next = st.now
@@ -88,16 +99,22 @@ func (st *stepper) recheck(polled evidence.VMStats, before map[string]Answer) {
 
 // broken forgets the backup, restore or recovery of a SQL Server whose process has ended. It is over, so that another
 // instance in the same VM no longer waits for it (G35).
-func (st *stepper) broken(i *Incident, r *evidence.Snapshot) {
+func (st *stepper) broken(i *Incident, snap *evidence.Snapshot) {
 	vm := *st.s.VMs.of(i.VM)
-	w := vm.VMStats.Work[i.Instance]
-	own := r.Guest.Known() && strings.EqualFold(r.Guest.Value.ComputerName, vm.Identity.Binding.ComputerName)
-	if !own || !guard.ProcessDead(r) || r.Started.Before(w.At) || !w.Value.Backup && !w.Value.Restore && !w.Value.Recovering {
+	work := vm.VMStats.Work[i.Instance]
+	ownGuest := snap.Guest.Known() && strings.EqualFold(snap.Guest.Value.ComputerName, vm.Identity.Binding.ComputerName)
+	if !ownGuest || !guard.ProcessDead(snap) {
 		return
 	}
-	w.Value.Backup, w.Value.Restore, w.Value.Recovering = false, false, false
+	wasAtWork := work.Value.Backup || work.Value.Restore || work.Value.Recovering
+	if !wasAtWork || snap.Started.Before(work.At) {
+		return
+	}
+	work.Value.Backup = false
+	work.Value.Restore = false
+	work.Value.Recovering = false
 	vm.VMStats.Work = maps.Clone(vm.VMStats.Work)
-	vm.VMStats.Work[i.Instance] = w
+	vm.VMStats.Work[i.Instance] = work
 	vm.Underway = vm.VMStats.Underway()
 	st.setVM(i.VM, vm, true)
 }

@@ -23,26 +23,45 @@ func (st *stepper) progress(i *Incident, snap *evidence.Snapshot) {
 	}
 }
 
+// The errors with which a SQL Server refuses a login during its start.
+const (
+	sqlErrorStarting  = 17187
+	sqlErrorUpgrading = 18401 // its system databases
+)
+
 // serverStarts reports whether SQL Server's start makes progress: its service moves its checkpoint (learn.microsoft.com, "SERVICE_STATUS
-// structure", dwCheckPoint), or it answers that it is starting or upgrading its system databases (errors 17187 and 18401).
+// structure", dwCheckPoint), or it answers that it is starting or upgrading its system databases.
 func (i *Incident) serverStarts(snap *evidence.Snapshot) bool {
-	s, l := snap.Service, snap.Login.Value
-	pending := s.Known() && (s.Value.State == wmi.ServiceStartPending || s.Value.State == wmi.ServiceStopPending)
-	return pending && s.Value.CheckPoint != 0 && s.Value.CheckPoint != i.Service.CheckPoint ||
-		snap.Login.Known() && (l.ErrorNumber == 17187 || l.ErrorNumber == 18401)
+	service := snap.Service.Value
+	pending := service.State == wmi.ServiceStartPending || service.State == wmi.ServiceStopPending
+	checkPointMoved := service.CheckPoint != 0 && service.CheckPoint != i.Service.CheckPoint
+	if snap.Service.Known() && pending && checkPointMoved {
+		return true
+	}
+	if !snap.Login.Known() {
+		return false
+	}
+	refusal := snap.Login.Value.ErrorNumber
+	return refusal == sqlErrorStarting || refusal == sqlErrorUpgrading
 }
 
 // guestStarts reports whether a guest that a command restarts is still busy with that: Windows installs updates, or it does not answer and
 // uses its disks, as it does during a boot or a memory dump.
 func (st *stepper) guestStarts(i *Incident, snap *evidence.Snapshot) bool {
-	if !i.booted() || snap.Login.Value.Up || !snap.Host.Known() || snap.Host.Value.State != wmi.VMRunning {
+	vmRuns := snap.Host.Known() && snap.Host.Value.State == wmi.VMRunning
+	if !i.booted() || !vmRuns || snap.Login.Value.Up {
 		return false
 	}
 	stats := st.s.VMs.of(i.VM).VMStats
-	return stats.Updating(st.now) || !snap.Guest.Known() && !snap.Service.Known() && stats.Writing(st.now)
+	if stats.Updating(st.now) {
+		return true
+	}
+	guestSilent := !snap.Guest.Known() && !snap.Service.Known()
+	return guestSilent && stats.Writing(st.now)
 }
 
-// progresses reports whether what has lasted for a time may go on: it made progress within quiet. Others do not wait for it any more.
+// progresses reports whether something that has lasted for a time may go on, because its last progress is at most quiet ago. If so,
+// it marks the attempt as recovering, and other VMs no longer wait for it.
 func (st *stepper) progresses(i *Incident, lasted, quiet time.Duration) bool {
 	last := i.RecoveredAt
 	if i.booted() { // the disks of the guest were not read while the receiver was down
@@ -57,19 +76,24 @@ func (st *stepper) progresses(i *Incident, lasted, quiet time.Duration) bool {
 
 // tookLong notes that the attempt in progress ends only because it takes too long.
 func (i *Incident) tookLong() {
-	if a := i.attempt(); a != nil {
-		a.Slow, a.PID = true, i.Service.ProcessID
+	if attempt := i.attempt(); attempt != nil {
+		attempt.Slow = true
+		attempt.PID = i.Service.ProcessID
 	}
 }
 
-// staysDown notes that the newest attempt did not only take long: the guest runs, and SQL Server does not start by itself. An operator who starts it
-// later has repaired it. Windows has yet to start a service with automatic start and ERROR_SERVICE_NEVER_STARTED.
-func (i *Incident) staysDown(s wmi.Service) {
-	if s.State != wmi.ServiceStopped || s.StartMode == "Auto" && s.ExitCode == wmi.ExitNeverStarted || len(i.Attempts) == 0 {
+// staysDown notes that the newest attempt did not only take long: the guest runs, and SQL Server does not start by itself. An operator
+// who starts it later has repaired it.
+func (i *Incident) staysDown(service wmi.Service) {
+	if service.State != wmi.ServiceStopped || len(i.Attempts) == 0 {
 		return
 	}
-	if a := &i.Attempts[len(i.Attempts)-1]; !a.Ended.IsZero() {
-		a.Slow = false
+	windowsWillStartIt := service.StartMode == "Auto" && service.ExitCode == wmi.ExitNeverStarted
+	if windowsWillStartIt {
+		return
+	}
+	if attempt := &i.Attempts[len(i.Attempts)-1]; !attempt.Ended.IsZero() {
+		attempt.Slow = false
 	}
 }
 
@@ -79,8 +103,10 @@ func (st *stepper) helpedLate(i *Incident) {
 	if len(i.Attempts) == 0 || i.TakenOver != nil || i.ByHand != nil {
 		return
 	}
-	a, snap, last := &i.Attempts[len(i.Attempts)-1], i.Snapshots[len(i.Snapshots)-1], i.lastLeft()
-	if !a.Slow || a.Ended.IsZero() || !st.sameRun(i, a, last, snap) {
+	attempt := &i.Attempts[len(i.Attempts)-1]
+	snap := i.Snapshots[len(i.Snapshots)-1]
+	last := i.lastLeft()
+	if !attempt.Slow || attempt.Ended.IsZero() || !st.sameRun(i, attempt, last, snap) {
 		return
 	}
 	for _, state := range snap.Login.Value.Databases {
@@ -89,29 +115,54 @@ func (st *stepper) helpedLate(i *Incident) {
 		}
 	}
 	for n := range i.Commands {
-		if b := &i.Commands[n]; b.Number == last.Number && b.State == Failed {
-			b.State, b.Cause, b.Ended = Verified, "", st.now
+		if record := &i.Commands[n]; record.Number == last.Number && record.State == Failed {
+			record.State = Verified
+			record.Cause = ""
+			record.Ended = st.now
 		}
 	}
-	a.Ended, a.Slow, a.Lost, a.PID = time.Time{}, false, false, 0
-	i.Latches = i.Latches && slices.ContainsFunc(i.Attempts[:len(i.Attempts)-1], func(b guard.Attempt) bool { return !b.Verified })
-	st.timeline(i, "helped late", string(a.Rung)+" only took long: "+i.What()+" is healthy in the run that it started")
-	st.setPhase(i, Verifying, i.What()+" is healthy: "+string(a.Rung)+" took long, but did not fail")
+	attempt.Ended = time.Time{}
+	attempt.Slow = false
+	attempt.Lost = false
+	attempt.PID = 0
+	earlier := i.Attempts[:len(i.Attempts)-1]
+	earlierFailed := slices.ContainsFunc(earlier, func(other guard.Attempt) bool { return !other.Verified })
+	if !earlierFailed {
+		i.Latches = false
+	}
+	st.timeline(i, "helped late", string(attempt.Rung)+" only took long: "+i.What()+" is healthy in the run that it started")
+	st.setPhase(i, Verifying, i.What()+" is healthy: "+string(attempt.Rung)+" took long, but did not fail")
 }
 
 // sameRun reports whether SQL Server is in the run that the last command of an attempt started, or has moved to its destination.
-func (st *stepper) sameRun(i *Incident, a *guard.Attempt, last CommandRecord, snap *evidence.Snapshot) bool {
-	another := func(p guard.Attempt) bool { return p.VM == i.VM && p.Incident != i.ID && p.Started.After(a.Ended) }
-	c := last.Command
-	spec, _ := c.Method.Spec()
-	if !spec.Revives || slices.ContainsFunc(st.past(i), another) || c.To != "" && st.owner(i) != c.To {
+func (st *stepper) sameRun(i *Incident, attempt *guard.Attempt, last CommandRecord, snap *evidence.Snapshot) bool {
+	command := last.Command
+	spec, _ := command.Method.Spec()
+	if !spec.Revives {
 		return false
 	}
-	if !c.Boots() {
-		return a.PID != 0 && snap.Service.Known() && snap.Service.Value.ProcessID == a.PID
+	laterOnSameVM := func(other guard.Attempt) bool {
+		return other.VM == i.VM && other.Incident != i.ID && other.Started.After(attempt.Ended)
+	}
+	if slices.ContainsFunc(st.past(i), laterOnSameVM) {
+		return false
+	}
+	notAtDestination := command.To != "" && st.owner(i) != command.To
+	if notAtDestination {
+		return false
+	}
+	if !command.Boots() {
+		return attempt.PID != 0 && snap.Service.Known() && snap.Service.Value.ProcessID == attempt.PID
+	}
+	if !snap.Host.Known() {
+		return false
 	}
 	uptime := snap.Host.Value.Uptime
-	began := st.now.Add(-uptime)
-	dumped := c.Method == remedy.InjectNMI && a.Ended.Sub(i.RecoveredAt) <= progressLimit // it still wrote the dump
-	return snap.Host.Known() && (uptime < last.Ran || began.After(last.Issued.Add(-remedy.LeastResumed/2))) && (dumped || began.Before(a.Ended))
+	booted := st.now.Add(-uptime)
+	bootedSinceCommand := uptime < last.Ran || booted.After(last.Issued.Add(-remedy.LeastResumed/2))
+	if !bootedSinceCommand {
+		return false
+	}
+	stillWroteDump := command.Method == remedy.InjectNMI && attempt.Ended.Sub(i.RecoveredAt) <= progressLimit
+	return booted.Before(attempt.Ended) || stillWroteDump
 }
