@@ -31,11 +31,11 @@ func readTimeout(f evidence.Fault) time.Duration {
 	if f.ByHand() {
 		return rehearseTimeout
 	}
-	c, _ := guard.ClassOf(f)
-	if c.Silent {
-		return cmp.Or(c.Timeout, silentTimeout)
+	class, _ := guard.ClassOf(f)
+	if class.Silent {
+		return cmp.Or(class.Timeout, silentTimeout)
 	}
-	return cmp.Or(c.Timeout, confirmTimeout)
+	return cmp.Or(class.Timeout, confirmTimeout)
 }
 
 // exporterTimeouts says how long the exporter waits for an answer. What it still sees working must not look broken to the receiver.
@@ -83,16 +83,17 @@ func (st *stepper) newQuery(i *Incident) evidence.Query {
 // recognized returns the snapshot. If another SQL Server answered than the verified one (G33), it returns a copy whose login is unknown:
 // the address leads elsewhere by now.
 func (st *stepper) recognized(i *Incident, snap *evidence.Snapshot) *evidence.Snapshot {
-	verified, answered := st.s.VMs.of(i.VM).Identity.Binding.ServerNames[st.witness(i)], snap.Login.Value.ServerName
+	verified := st.s.VMs.of(i.VM).Identity.Binding.ServerNames[st.witness(i)]
+	answered := snap.Login.Value.ServerName
 	if verified == "" || answered == "" || strings.EqualFold(verified, answered) {
 		return snap
 	}
-	other := *snap
-	other.Login = evidence.Reading[evidence.Login]{
+	unrecognized := *snap
+	unrecognized.Login = evidence.Reading[evidence.Login]{
 		At: snap.Login.At, Failure: dial.WrongMachine,
 		Detail: fmt.Sprintf("SQL Server %s answers instead of %s; correct its address in hypervigil.yml or in DNS", answered, verified),
 	}
-	return &other
+	return &unrecognized
 }
 
 // hangTimeout is how long a login may take in a snapshot about a hang: until the next snapshot is due, so that a slow login is
@@ -100,11 +101,11 @@ func (st *stepper) recognized(i *Incident, snap *evidence.Snapshot) *evidence.Sn
 func (st *stepper) hangTimeout(i *Incident) time.Duration {
 	span := st.observeTime(i)
 	first := st.now
-	for _, r := range slices.Backward(i.Snapshots) {
-		if !guard.Hung(r) {
+	for _, snap := range slices.Backward(i.Snapshots) {
+		if !guard.Hung(snap) {
 			break
 		}
-		first = r.Started
+		first = snap.Started
 	}
 	untilLast := first.Add(span - st.lastSilence(i)).Sub(st.now)
 	return max(i.class().Timeout, min(span/silentReads, untilLast)-readEvery)
@@ -129,11 +130,11 @@ func (i *Incident) rung() (r remedy.Rung, ok bool) {
 
 // waitedFor is the action whose effect or result is being looked for.
 func (i *Incident) waitedFor() *CommandRecord {
-	if a := i.observed(); a != nil {
-		return a
+	if record := i.observed(); record != nil {
+		return record
 	}
-	if a := i.current(); a != nil && a.State == Unknown {
-		return a
+	if record := i.current(); record != nil && record.State == Unknown {
+		return record
 	}
 	return nil
 }
@@ -145,9 +146,9 @@ const clockMargin = 5 * time.Second
 // which may differ from the incident's. Otherwise it is the incident's own, or the first one if the fault affects the whole
 // VM.
 func (st *stepper) witness(i *Incident) string {
-	for _, a := range []*CommandRecord{i.waitedFor(), i.unsent()} {
-		if a != nil && st.serviceOf(i, a.Command) != "" {
-			return a.Command.Instance
+	for _, record := range []*CommandRecord{i.waitedFor(), i.unsent()} {
+		if record != nil && st.serviceOf(i, record.Command) != "" {
+			return record.Command.Instance
 		}
 	}
 	if i.Instance != evidence.NoInstance {
@@ -163,13 +164,13 @@ func (st *stepper) witness(i *Incident) string {
 // must be young, and a dead node would delay it.
 func answering(i *Incident, owner string) []string {
 	nodes := []string{owner}
-	for _, r := range slices.Backward(i.Snapshots) {
-		if len(r.Views) == 0 {
+	for _, snap := range slices.Backward(i.Snapshots) {
+		if len(snap.Views) == 0 {
 			continue
 		}
-		for _, n := range slices.Sorted(maps.Keys(r.Views)) {
-			if n != owner && r.Views[n].Known() {
-				return append(nodes, n)
+		for _, node := range slices.Sorted(maps.Keys(snap.Views)) {
+			if node != owner && snap.Views[node].Known() {
+				return append(nodes, node)
 			}
 		}
 		break

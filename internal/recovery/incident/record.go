@@ -14,38 +14,111 @@ import (
 // count: that is written with the next change of anything else. Step asks this for each incident that it touches, which is why the fields
 // are listed. TestEveryFieldOfAnIncidentIsRecorded finds one that is missing here.
 func (i *Incident) sameRecord(o *Incident) bool {
-	return i.ID == o.ID && i.Subject == o.Subject && i.Phase == o.Phase && i.HealedBy == o.HealedBy && i.Summary == o.Summary &&
-		i.OpenedAt == o.OpenedAt && i.ClosedAt == o.ClosedAt && i.HealthyAt == o.HealthyAt && i.EndUnknown == o.EndUnknown &&
-		i.ExplainedBy == o.ExplainedBy && i.Alert.same(&o.Alert) && i.Policy == o.Policy && i.OwnerBefore == o.OwnerBefore &&
-		same(i.Ladder, o.Ladder) && i.Rung == o.Rung &&
-		same(i.Plan, o.Plan) && i.GroupBefore == o.GroupBefore && slices.EqualFunc(i.Commands, o.Commands, CommandRecord.sameRecord) &&
-		same(i.Attempts, o.Attempts) && i.Latches == o.Latches && same(i.Timeline, o.Timeline) && i.Dropped == o.Dropped &&
-		i.Deliberate == o.Deliberate && i.HeldBy == o.HeldBy && i.Failed == o.Failed && i.FailedCause == o.FailedCause &&
-		sameStop(&i.StopEvent, &o.StopEvent) && i.Acked == o.Acked && i.Noted == o.Noted && i.AttendedAt == o.AttendedAt && i.Offers == o.Offers && alike(i.Offer, o.Offer) &&
-		(len(i.Approvals)+len(o.Approvals) == 0 || reflect.DeepEqual(i.Approvals, o.Approvals)) && alike(i.ByHand, o.ByHand) && alike(i.Rejected, o.Rejected) &&
-		alike(i.TakenOver, o.TakenOver) && i.Capturing == o.Capturing && same(i.Kept, o.Kept) && i.BroughtBack == o.BroughtBack &&
-		i.Course == o.Course
+	return allTrue(
+		i.ID == o.ID,
+		i.Subject == o.Subject,
+		i.Phase == o.Phase,
+		i.HealedBy == o.HealedBy,
+		i.Summary == o.Summary,
+		i.OpenedAt == o.OpenedAt,
+		i.ClosedAt == o.ClosedAt,
+		i.EndUnknown == o.EndUnknown,
+		i.ExplainedBy == o.ExplainedBy,
+		i.Alert.same(&o.Alert),
+		alike(i.ByHand, o.ByHand),
+		i.Policy == o.Policy,
+		i.OwnerBefore == o.OwnerBefore,
+		same(i.Ladder, o.Ladder),
+		i.Rung == o.Rung,
+		same(i.Timeline, o.Timeline),
+		i.Dropped == o.Dropped,
+		i.Course == o.Course,
+
+		// Checks
+		same(i.Plan, o.Plan),
+		i.HeldBy == o.HeldBy,
+		sameStop(&i.StopEvent, &o.StopEvent),
+		i.Deliberate == o.Deliberate,
+
+		// Execution
+		slices.EqualFunc(i.Commands, o.Commands, CommandRecord.sameRecord),
+		same(i.Attempts, o.Attempts),
+		i.GroupBefore == o.GroupBefore,
+		i.Capturing == o.Capturing,
+		same(i.Kept, o.Kept),
+		i.Failed == o.Failed,
+		i.FailedCause == o.FailedCause,
+		i.Latches == o.Latches,
+
+		// Health
+		i.HealthyAt == o.HealthyAt,
+		i.BroughtBack == o.BroughtBack,
+
+		// Operators
+		i.Noted == o.Noted,
+		i.Acked == o.Acked,
+		i.AttendedAt == o.AttendedAt,
+		alike(i.Offer, o.Offer),
+		i.Offers == o.Offers,
+		sameApprovals(i.Approvals, o.Approvals),
+		alike(i.Rejected, o.Rejected),
+		alike(i.TakenOver, o.TakenOver),
+	)
 }
+
+// allTrue lets a comparison list its fields, one to a line.
+func allTrue(comparisons ...bool) bool { return !slices.Contains(comparisons, false) }
 
 func (a *Alert) same(b *Alert) bool {
-	return a.Name == b.Name && a.Fingerprint == b.Fingerprint && a.StartsAt == b.StartsAt && a.Firing == b.Firing && a.FirstAt == b.FirstAt &&
-		a.FirstSign == b.FirstSign && sameMap(a.Labels, b.Labels)
+	return allTrue(
+		a.Name == b.Name,
+		sameMap(a.Labels, b.Labels),
+		a.Fingerprint == b.Fingerprint,
+		a.StartsAt == b.StartsAt,
+		a.Firing == b.Firing,
+		a.FirstAt == b.FirstAt,
+		a.FirstSign == b.FirstSign,
+	)
 }
 
-func (r CommandRecord) sameRecord(b CommandRecord) bool {
-	if !alike(r.Result, b.Result) || !alike(r.Failing, b.Failing) {
+func (r CommandRecord) sameRecord(o CommandRecord) bool {
+	if !alike(r.Result, o.Result) || !alike(r.Failing, o.Failing) {
 		return false
 	}
-	for _, c := range []*CommandRecord{&r, &b} {
-		c.Result, c.Failing = nil, nil
-		c.Claimed, c.Queued, c.Percent, c.Progressed, c.Agreed = time.Time{}, time.Time{}, 0, time.Time{}, 0
+	for _, record := range []*CommandRecord{&r, &o} {
+		// These were compared above.
+		record.Result = nil
+		record.Failing = nil
+		// These need no new record.
+		record.Claimed = time.Time{}
+		record.Queued = time.Time{}
+		record.Percent = 0
+		record.Progressed = time.Time{}
+		record.Agreed = 0
 	}
-	return r == b
+	return r == o
 }
 
 func sameStop(a, b *guard.StopEvent) bool {
-	return a.Log == b.Log && a.ID == b.ID && a.Source == b.Source && a.At == b.At && slices.Equal(a.Strings, b.Strings) &&
-		a.Record == b.Record && bytes.Equal(a.Data, b.Data) && a.Past == b.Past && a.Down == b.Down && a.Read == b.Read
+	return allTrue(
+		a.Log == b.Log,
+		a.ID == b.ID,
+		a.Source == b.Source,
+		a.At == b.At,
+		slices.Equal(a.Strings, b.Strings),
+		a.Record == b.Record,
+		bytes.Equal(a.Data, b.Data),
+		a.Past == b.Past,
+		a.Down == b.Down,
+		a.Read == b.Read,
+	)
+}
+
+func sameApprovals(a, b []Approval) bool {
+	if len(a) == 0 && len(b) == 0 {
+		return true
+	}
+	return reflect.DeepEqual(a, b)
 }
 
 // alike compares what two pointers lead to, which mostly is the same.
@@ -58,5 +131,8 @@ func sameMap(a, b map[string]string) bool {
 
 // same compares two slices, which mostly are the same one.
 func same[E comparable](a, b []E) bool {
-	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
+	if len(a) != len(b) {
+		return false
+	}
+	return len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b)
 }

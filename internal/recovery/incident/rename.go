@@ -125,13 +125,13 @@ func (s *State) formerNeverTouch(id evidence.VM) string {
 
 // handOn gives the pauses and attempts of the former name to the subject of an input.
 func (f formerName) handOn(in *guard.Input) {
-	for n, p := range in.Pauses {
-		if p.VM == f.vm.Name && f.includes(p.Since) {
+	for n, pause := range in.Pauses {
+		if pause.VM == f.vm.Name && f.includes(pause.Since) {
 			in.Pauses[n].VM = in.Subject.VM.Name
 		}
 	}
-	for n, a := range in.Attempts {
-		if a.VM == f.vm && f.includes(a.Started) {
+	for n, attempt := range in.Attempts {
+		if attempt.VM == f.vm && f.includes(attempt.Started) {
 			in.Attempts[n].VM = in.Subject.VM
 		}
 	}
@@ -172,21 +172,23 @@ func (s *State) Latch(vm evidence.VM, service string) string {
 func (st *stepper) inheritOwners(id evidence.VM) {
 	role := st.s.VMs.of(id).Identity.Binding.Names.Group
 	for _, former := range st.s.VMs.formerNames(id) {
-		c := st.s.Clusters[id.Cluster]
-		before, since := c.Owners[former.Group], c.Owners[role]
+		cluster := st.s.Clusters[id.Cluster]
+		before := cluster.Owners[former.Group]
+		since := cluster.Owners[role]
 		if former.Group == role || len(before) == 0 {
 			continue
 		}
 		last := before[len(before)-1]
-		if len(since) > 0 && !since[0].Since.After(last.Since) {
+		overlap := len(since) > 0 && !since[0].Since.After(last.Since)
+		if overlap {
 			continue
 		}
 		if len(since) > 0 && since[0].Node == last.Node {
 			since = since[1:]
 		}
 		history := slices.Concat(before, since)
-		c.Owners = maps.Clone(c.Owners)
-		c.Owners[role] = history[max(0, len(history)-keepOwnerships):]
-		st.setCluster(id.Cluster, c, true)
+		cluster.Owners = maps.Clone(cluster.Owners)
+		cluster.Owners[role] = history[max(0, len(history)-keepOwnerships):]
+		st.setCluster(id.Cluster, cluster, true)
 	}
 }

@@ -12,37 +12,39 @@ func (i *Incident) booted() bool {
 	return slices.ContainsFunc(i.Commands, func(r CommandRecord) bool { return r.Command.Boots() && r.left() })
 }
 
-// bringBack plans, once SQL Server is healthy after our commands, the start of services that ran before and are still
-// stopped: those that a boot does not start, because their start mode is Manual, and those that a command stopped. They
-// belong to the newest rung, and are skipped if they are running by then. It returns false if there is nothing to start, and
-// plans only once for each incident; an operator is called about what is still stopped then. If the rung has failed and is
-// over, an operator is called about all of them: the one who repaired SQL Server may have left the rest stopped on
-// purpose.
+// bringBack plans the start of services that ran before and are still stopped, once SQL Server is healthy after our commands. These are
+// the services that a command stopped, and those that a boot does not start because their start mode is Manual. The starts belong to
+// the newest rung, and are skipped if the service runs by then. It reports whether it planned any.
+//
+// It plans only once for each incident. After that, an operator is called about what is still stopped. The same applies if the rung has
+// failed and is over, because whoever repaired SQL Server may have left the rest stopped on purpose.
 func (st *stepper) bringBack(i *Incident) bool {
 	vm, ok := st.s.inventory(i.VM)
-	down := i.stopped()
-	if !ok || !i.begun() || i.Phase == Escalated || i.TakenOver != nil {
+	leftToOperator := i.Phase == Escalated || i.TakenOver != nil
+	if !ok || !i.begun() || leftToOperator {
 		return false
 	}
-	identity, unstarted := st.s.VMs.of(i.VM).Identity, st.unstartedServices(i)
+	identity := st.s.VMs.of(i.VM).Identity
+	down := i.stopped()
+	unstarted := st.unstartedServices(i)
 	for _, name := range unstarted {
 		if !slices.Contains(down, name) {
 			down = append(down, name)
 		}
 	}
-	if over := i.attempt() == nil; i.BroughtBack || over {
+	if i.BroughtBack {
+		st.escalateStoppedServices(i, down, nil)
+		return false
+	}
+	rungIsOver := i.attempt() == nil
+	if rungIsOver {
 		var manual []string
-		for _, q := range vm.SQLServers {
-			if over && !i.BroughtBack && i.booted() {
-				manual = append(manual, identity.Baseline[q.Instance].Manual...)
+		if i.booted() {
+			for _, server := range vm.SQLServers {
+				manual = append(manual, identity.Baseline[server.Instance].Manual...)
 			}
 		}
-		switch {
-		case len(down) > 0:
-			st.escalate(i, i.What()+" is healthy, but "+strings.Join(append(down, manual...), ", ")+" did not start again after the restart")
-		case len(manual) > 0:
-			st.escalate(i, i.What()+" is healthy, but "+strings.Join(manual, ", ")+" ran before, does not start automatically and may be down")
-		}
+		st.escalateStoppedServices(i, down, manual)
 		return false
 	}
 	i.BroughtBack = true
@@ -71,8 +73,19 @@ func (st *stepper) bringBack(i *Incident) bool {
 	if len(names) == 0 {
 		return st.bringBack(i) // it calls an operator about what is left
 	}
-	st.setPhase(i, Acting, i.What()+" is healthy. Starting the services that ran before and do not start automatically: "+strings.Join(names,
-		", ")+".")
+	list := strings.Join(names, ", ")
+	st.setPhase(i, Acting, i.What()+" is healthy. Starting the services that ran before and do not start automatically: "+list+".")
 	i.Next = st.now
 	return true
+}
+
+// escalateStoppedServices calls an operator if services are down, or may be because their start mode is Manual.
+func (st *stepper) escalateStoppedServices(i *Incident, down, manual []string) {
+	list := strings.Join(slices.Concat(down, manual), ", ")
+	switch {
+	case len(down) > 0:
+		st.escalate(i, i.What()+" is healthy, but "+list+" did not start again after the restart")
+	case len(manual) > 0:
+		st.escalate(i, i.What()+" is healthy, but "+list+" ran before, does not start automatically and may be down")
+	}
 }

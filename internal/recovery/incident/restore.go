@@ -113,7 +113,8 @@ func (s *State) restore(r Record, old *schema2) error {
 		if err := json.Unmarshal(r.Value, &s.LastWatchdog); err != nil {
 			return err
 		}
-		s.LastWatchdog, s.WatchdogMissing = missingSince(s.Started, s.LastWatchdog), true
+		s.LastWatchdog = missingSince(s.Started, s.LastWatchdog)
+		s.WatchdogMissing = true
 	case jumpsKey:
 		return json.Unmarshal(r.Value, &s.Jumps)
 	case "maintenance":
@@ -137,12 +138,13 @@ const ofNewer = "; a newer receiver probably wrote it: run that version, or rest
 
 // sound reports a record that Step cannot have written. States of a newer receiver are unknown here.
 func (i *Incident) sound(key string) error {
+	soundByHand := i.Fault.ByHand() && i.ByHand != nil && len(i.Ladder) == 1
 	switch {
 	case key != ledger.Key("incident", i.ID):
 		return fmt.Errorf("it belongs to incident %q", i.ID)
 	case !slices.Contains(Phases(), i.Phase):
 		return fmt.Errorf("unknown state %q"+ofNewer, i.Phase)
-	case !i.Fault.Known() && (!i.Fault.ByHand() || i.ByHand == nil || len(i.Ladder) != 1):
+	case !i.Fault.Known() && !soundByHand:
 		return fmt.Errorf("unknown fault class %q"+ofNewer, i.Fault)
 	case i.Rung < 0 || i.Rung > len(i.Ladder):
 		return fmt.Errorf("its rung is number %d of %d", i.Rung, len(i.Ladder))
@@ -177,6 +179,7 @@ func (r *CommandRecord) sound() error {
 	return nil
 }
 
+// names returns the names in a ledger key after its kind. There must be as many as wanted.
 func names(key string, want int) ([]string, error) {
 	parts, err := ledger.Names(key)
 	if err != nil {
@@ -194,7 +197,9 @@ func every(*Incident) bool { return true }
 func (st *stepper) revive(i *Incident) {
 	i.forgetReadings()
 	if i.Phase != Escalated { // an operator was already called about it
-		i.HeldSince, i.HeldBy = time.Time{}, "" // nothing waited while the receiver was down
+		// Nothing waited while the receiver was down.
+		i.HeldSince = time.Time{}
+		i.HeldBy = ""
 	}
 	i.Next = st.now
 	st.outdateApproval(i)
@@ -204,26 +209,33 @@ func (st *stepper) revive(i *Incident) {
 		}
 	}
 	for n := range i.Commands {
-		a := &i.Commands[n]
-		if a.State == Issued && !st.mutantSends("G27", i, a) {
-			a.State, a.Agreed = Unknown, 0
-			st.timeline(i, "unknown", fmt.Sprintf("the receiver stopped while it sent %s; its result is being looked up, and it is never sent again",
-				a.Command.Method))
+		record := &i.Commands[n]
+		if record.State != Issued {
+			continue
 		}
+		if st.mutantSends("G27", i, record) {
+			continue
+		}
+		record.State = Unknown
+		record.Agreed = 0
+		st.timeline(i, "unknown", fmt.Sprintf(
+			"the receiver stopped while it sent %s; its result is being looked up, and it is never sent again", record.Command.Method))
 	}
 	st.timeline(i, "receiver restarted", "")
-	if i.Phase != Acting {
-		return
-	}
-	if !i.underway() {
+	if i.Phase == Acting && !i.underway() {
 		st.rollback(i, "the receiver restarted before any command was sent")
 	}
 }
 
-// forgetReadings is for a gap in which the receiver did not watch. What was read before, and since when something had lasted, says nothing about
-// the time in between.
+// forgetReadings is for a gap in which the receiver did not watch. What was read before, and since when something had lasted,
+// says nothing about the time in between.
 func (i *Incident) forgetReadings() {
-	i.Asked, i.Healthy, i.Snapshots = "", 0, nil
-	i.UnreadableSince, i.StoppedSince, i.StalledSince, i.UnprovenSince = time.Time{}, time.Time{}, time.Time{}, time.Time{}
+	i.Asked = ""
+	i.Healthy = 0
+	i.Snapshots = nil
+	i.UnreadableSince = time.Time{}
+	i.StoppedSince = time.Time{}
+	i.StalledSince = time.Time{}
+	i.UnprovenSince = time.Time{}
 	i.Capturing = false
 }

@@ -20,57 +20,74 @@ type shown struct {
 	access           evidence.Access
 	// read is what the machine reported about the right at that time, or since. If that changes, somebody has changed the rights.
 	read evidence.Access
-	// A denial has its incident and its reason. It counts for all machines, until the account has shown the right on another one (alone).
-	// Once an operator has acknowledged the failure, the cause may be fixed, and the right is unknown.
+	// A denial has its incident and its reason.
 	incident, why string
-	alone, acked  bool
+	// A denial counts for all machines, until the account has shown the right on another one.
+	onlyThisMachine bool
+	// Once an operator has acknowledged the failure, the cause may be fixed, and the right is unknown.
+	acked bool
+}
+
+// isOn reports whether the command went to this machine.
+func (s shown) isOn(cluster, machine string) bool {
+	return s.cluster == cluster && s.machine == machine
 }
 
 // commandShows notes what the result of an action's command shows.
 func (st *stepper) commandShows(i *Incident, r *CommandRecord) {
-	now := shown{
-		cluster: i.Cluster, machine: cmp.Or(r.Command.Node, i.VM.Name), right: r.Command.Method.Right(),
-		access: remedy.Shows(r.Command, *r.Result),
+	newest := shown{
+		cluster: i.Cluster,
+		machine: cmp.Or(r.Command.Node, i.VM.Name),
+		right:   r.Command.Method.Right(),
+		access:  remedy.Shows(r.Command, *r.Result),
 	}
-	if now.access == evidence.AccessUnknown {
+	if newest.access == evidence.AccessUnknown {
 		return
 	}
-	now.account, now.read = st.s.account(i.Cluster, now.right), st.s.triedOn(i.VM, r.Command.Node, st.now).grant(now.right).Access
-	if now.access == evidence.Missing {
-		now.incident, now.read = i.ID, cmp.Or(now.read, evidence.Granted) // it takes a change to end a denial, not a first reading
-		_, now.why, _ = remedy.Classify(r.Command, *r.Result)
+	newest.account = st.s.account(i.Cluster, newest.right)
+	newest.read = st.s.triedOn(i.VM, r.Command.Node, st.now).grant(newest.right).Access
+	if newest.access == evidence.Missing {
+		newest.incident = i.ID
+		newest.read = cmp.Or(newest.read, evidence.Granted) // it takes a change to end a denial, not a first reading
+		_, newest.why, _ = remedy.Classify(r.Command, *r.Result)
 	}
-	list := []shown{now}
-	for _, s := range st.s.shown {
-		if s.right == now.right && s.cluster == now.cluster && s.machine == now.machine {
-			continue
+	list := []shown{newest}
+	for _, earlier := range st.s.shown {
+		sameRight := earlier.right == newest.right
+		if sameRight && earlier.isOn(newest.cluster, newest.machine) {
+			continue // the newest replaces it
 		}
-		s.alone = s.alone || s.right == now.right && s.account == now.account && now.access == evidence.Granted
-		list = append(list, s)
+		worksElsewhere := sameRight && earlier.account == newest.account && newest.access == evidence.Granted
+		if worksElsewhere {
+			earlier.onlyThisMachine = true
+		}
+		list = append(list, earlier)
 	}
 	st.s.shown = list
 }
 
 // rightsRead forgets what commands have shown about the rights that have changed on a machine since.
-func (st *stepper) rightsRead(cluster, machine string, t tried) {
-	here := func(s shown) bool { return s.cluster == cluster && s.machine == machine }
+func (st *stepper) rightsRead(cluster, machine string, trial tried) {
+	here := func(s shown) bool { return s.isOn(cluster, machine) }
 	if !slices.ContainsFunc(st.s.shown, here) {
 		return
 	}
 	var list []shown
 	for _, s := range st.s.shown {
-		if read := t.grant(s.right).Access; here(s) && read != evidence.AccessUnknown && read != s.read {
+		read := trial.grant(s.right).Access
+		changed := here(s) && read != evidence.AccessUnknown && read != s.read
+		if changed {
 			if read == evidence.Granted || s.access == evidence.Granted {
 				continue
 			}
-			s.read = read
+			s.read = read // the reading only confirms the denial
 		}
 		list = append(list, s)
 	}
 	st.s.shown = list
 }
 
-// acknowledgeDenials marks those of an incident.
+// acknowledgeDenials marks the denials of an incident as acknowledged.
 func (st *stepper) acknowledgeDenials(i *Incident) {
 	st.s.shown = slices.Clone(st.s.shown)
 	for n := range st.s.shown {
@@ -83,21 +100,22 @@ func (st *stepper) acknowledgeDenials(i *Incident) {
 // recallRights finds in the incidents of the ledger what their commands have shown. The ledger does not say which account sent them.
 func (st *stepper) recallRights() {
 	type command struct {
-		i *Incident
-		a *CommandRecord
+		incident *Incident
+		record   *CommandRecord
 	}
 	var sent []command
 	for _, i := range st.s.Incidents.byID.all() {
 		for n := range i.Commands {
-			if a := &i.Commands[n]; a.Result != nil {
-				sent = append(sent, command{i, a})
+			if record := &i.Commands[n]; record.Result != nil {
+				sent = append(sent, command{i, record})
 			}
 		}
 	}
-	slices.SortStableFunc(sent, func(a, b command) int { return a.a.Issued.Compare(b.a.Issued) })
+	slices.SortStableFunc(sent, func(a, b command) int { return a.record.Issued.Compare(b.record.Issued) })
 	for _, c := range sent {
-		if st.commandShows(c.i, c.a); c.i.Acked {
-			st.acknowledgeDenials(c.i)
+		st.commandShows(c.incident, c.record)
+		if c.incident.Acked {
+			st.acknowledgeDenials(c.incident)
 		}
 	}
 }
@@ -105,24 +123,29 @@ func (st *stepper) recallRights() {
 const deniedBefore = "such a command was denied, and none has worked since"
 
 // permit is what is known about a right on a machine: from commands, or else from its trial.
-func (st *stepper) permit(cluster, machine string, right evidence.Right, t tried) guard.Permit {
-	p := guard.Permit{Grant: t.grant(right), Right: right, Machine: machine}
+func (st *stepper) permit(cluster, machine string, right evidence.Right, trial tried) guard.Permit {
+	permit := guard.Permit{Grant: trial.grant(right), Right: right, Machine: machine}
 	account := st.s.account(cluster, right)
 	for _, s := range st.s.shown { // newest first
-		switch here := s.cluster == cluster && s.machine == machine; {
-		case s.right != right || s.account != account:
+		if s.right != right || s.account != account {
+			continue
+		}
+		here := s.isOn(cluster, machine)
+		switch {
 		case s.access == evidence.Granted && here:
-			if p.Why != deniedBefore {
-				p.Grant = evidence.Grant{Access: evidence.Granted}
+			if permit.Why != deniedBefore {
+				permit.Grant = evidence.Grant{Access: evidence.Granted}
 			}
-			return p
-		case s.access == evidence.Granted, p.Access == evidence.Missing, s.alone && !here:
+			return permit
+		case s.access == evidence.Granted: // a success on another machine proves nothing here
+		case permit.Access == evidence.Missing: // the trial already says so
+		case s.onlyThisMachine && !here: // the denial is another machine's problem
 		case s.acked:
-			p.Grant = evidence.Grant{Why: deniedBefore}
+			permit.Grant = evidence.Grant{Why: deniedBefore}
 		default:
 			denied := evidence.Grant{Access: evidence.Missing, Why: s.why}
 			return guard.Permit{Grant: denied, Right: right, Machine: s.machine, Incident: s.incident}
 		}
 	}
-	return p
+	return permit
 }

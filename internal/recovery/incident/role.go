@@ -37,18 +37,22 @@ func rolesOf(view wmi.View) map[string]Role {
 
 // Role is the state of a VM's role in the newest sample.
 func (s *State) Role(id evidence.VM, now time.Time) Role {
-	c := s.Clusters[id.Cluster]
+	cluster := s.Clusters[id.Cluster]
 	vm, ok := s.inventory(id)
-	switch {
-	case !ok || c.Seen.Answers == 0 && !c.Seen.unclustered || now.Sub(c.Seen.Tried) > s.Config.Receiver.Fresh():
+	answered := cluster.Seen.Answers > 0 || cluster.Seen.unclustered
+	if !ok || !answered {
 		return RoleUnknown
-	case c.Seen.At.Before(c.Seen.Tried):
+	}
+	switch {
+	case now.Sub(cluster.Seen.Tried) > s.Config.Receiver.Fresh():
+		return RoleUnknown
+	case cluster.Seen.At.Before(cluster.Seen.Tried): // the newest sample had no quorum
 		return RoleDown
 	}
-	if r, ok := c.Seen.roles[vm.GroupName()]; ok {
-		return r
+	if role, ok := cluster.Seen.roles[vm.GroupName()]; ok {
+		return role
 	}
-	if c.silent[vm.GroupName()] {
+	if cluster.silent[vm.GroupName()] {
 		return RoleDown
 	}
 	return RoleOnline

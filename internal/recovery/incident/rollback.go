@@ -12,8 +12,8 @@ import (
 // leastUndo is the shortest rollback that is worth a sentence.
 const leastUndo = 10 * time.Second
 
-// Undoing says how much longer databases are unavailable after an action, because it interrupts transactions that have to be rolled back. It
-// is empty if that takes only seconds. SQL Server must have worked until a time. What began after the last reading counts as well.
+// Undoing says how much longer databases are unavailable after an action, because the transactions that it interrupts have to be rolled
+// back. It is empty if that takes only seconds. The time from the last reading to until, when SQL Server last worked, counts as well.
 func (s *State) Undoing(about evidence.Subject, rung remedy.Rung, until time.Time) string {
 	longest, _ := s.undone(about, rung, until)
 	if longest == 0 {
@@ -34,13 +34,15 @@ func (s *State) undone(about evidence.Subject, rung remedy.Rung, until time.Time
 		return 0, by // it interrupts nothing
 	}
 	vm, _ := s.VMs.Get(about.VM)
-	for instance, w := range vm.VMStats.Work {
-		if !w.Known() || w.Value.Undo() == 0 || instance != about.Instance && rung == remedy.RestartService {
+	for instance, work := range vm.VMStats.Work {
+		untouched := rung == remedy.RestartService && instance != about.Instance
+		if untouched || !work.Known() || work.Value.Undo() == 0 {
 			continue
 		}
-		if takes := w.Value.Undo() + max(0, until.Sub(w.At)); takes > longest {
-			longest, by = takes, w.Value.By
-			if w.Value.RollingBack > w.Value.Oldest { // which is another one
+		if takes := work.Value.Undo() + max(0, until.Sub(work.At)); takes > longest {
+			longest = takes
+			by = work.Value.By
+			if work.Value.RollingBack > work.Value.Oldest { // the rollback is that of another transaction
 				by = evidence.Client{}
 			}
 		}
