@@ -11,29 +11,30 @@ import (
 )
 
 // sampled processes the reading of a cluster: its settings, and who owns what.
-func (st *stepper) sampled(s Sampled) {
-	c, ok := st.s.Clusters[s.Cluster]
+func (st *stepper) sampled(sample Sampled) {
+	cluster, ok := st.s.Clusters[sample.Cluster]
 	if !ok {
 		return
 	}
-	c.Lab = s.Lab
-	c.usual = c.usual.after((&evidence.Snapshot{Views: s.Views}).Answers(), evidence.FromHosts)
-	view, ok := st.trusted(s)
-	c.Seen = c.Seen.sampled(s, view, ok)
+	cluster.Lab = sample.Lab
+	cluster.usual = cluster.usual.after((&evidence.Snapshot{Views: sample.Views}).Answers(), evidence.FromHosts)
+	view, ok := st.trusted(sample)
+	cluster.Seen = cluster.Seen.sampled(sample, view, ok)
 	if !ok {
-		st.setCluster(s.Cluster, c, false)
+		st.setCluster(sample.Cluster, cluster, false)
 		return
 	}
-	c.Samples++
-	c.Info = view.Info
-	changed := c.Samples == minSamples
-	owners := maps.Clone(c.Owners)
+	cluster.Samples++
+	cluster.Info = view.Info
+	changed := cluster.Samples == minSamples
+	owners := maps.Clone(cluster.Owners)
 	if owners == nil {
 		owners = map[string][]guard.Ownership{}
 	}
 	for _, g := range view.Groups {
 		history := owners[g.Name]
-		if g.Owner == "" || len(history) > 0 && history[len(history)-1].Node == g.Owner {
+		sameOwner := len(history) > 0 && history[len(history)-1].Node == g.Owner
+		if g.Owner == "" || sameOwner {
 			continue
 		}
 		history = append(slices.Clip(history), guard.Ownership{Node: g.Owner, Since: st.now})
@@ -42,33 +43,35 @@ func (st *stepper) sampled(s Sampled) {
 		}
 		owners[g.Name] = history
 		changed = true
-		st.moved(s.Cluster, g.Name, history)
+		st.moved(sample.Cluster, g.Name, history)
 	}
-	c.Owners = owners
-	c.silent = st.heartbeatsLost(s.Cluster, c.silent, view)
-	if atWork := drained(c.DrainedNodes, view.Nodes, st.now); !maps.EqualFunc(atWork, c.DrainedNodes, time.Time.Equal) {
-		c.DrainedNodes, changed = atWork, true
+	cluster.Owners = owners
+	cluster.silent = st.heartbeatsLost(sample.Cluster, cluster.silent, view)
+	drainedNodes := drained(cluster.DrainedNodes, view.Nodes, st.now)
+	if !maps.EqualFunc(drainedNodes, cluster.DrainedNodes, time.Time.Equal) {
+		cluster.DrainedNodes = drainedNodes
+		changed = true
 	}
-	st.setCluster(s.Cluster, c, changed)
+	st.setCluster(sample.Cluster, cluster, changed)
 }
 
-// drained is Cluster.AtWork after a sample. A node that restarts for an update is down and does not show that it was paused.
+// drained is Cluster.DrainedNodes after a sample. A node that restarts for an update is down and does not show that it was paused.
 func drained(before map[string]time.Time, nodes []wmi.Node, now time.Time) map[string]time.Time {
 	var after map[string]time.Time
 	for _, n := range nodes {
-		down, was := before[n.Name]
+		downSince, wasDrained := before[n.Name]
 		switch {
 		case n.Worked():
-			down = time.Time{}
-		case n.State == wmi.NodeUp || !was:
+			downSince = time.Time{}
+		case n.State == wmi.NodeUp || !wasDrained:
 			continue
-		case down.IsZero():
-			down = now
+		case downSince.IsZero():
+			downSince = now
 		}
 		if after == nil {
 			after = map[string]time.Time{}
 		}
-		after[n.Name] = down
+		after[n.Name] = downSince
 	}
 	return after
 }
@@ -90,20 +93,20 @@ func (st *stepper) trusted(s Sampled) (wmi.View, bool) {
 }
 
 // moved tells the open incidents of a group that its owner changed.
-func (st *stepper) moved(name, of string, history []guard.Ownership) {
+func (st *stepper) moved(cluster, role string, history []guard.Ownership) {
 	if len(history) < 2 {
 		return
 	}
-	from, to := history[len(history)-2].Node, history[len(history)-1].Node
-	for _, vm := range st.s.groups[group{name, of}] {
+	from := history[len(history)-2].Node
+	to := history[len(history)-1].Node
+	for _, vm := range st.s.groups[group{cluster, role}] {
 		for _, i := range st.openOf(vm, every) {
 			st.timeline(i, "owner changed", "the VM moved from "+from+" to "+to)
 		}
 	}
 }
 
-// identityVerified processes a proof. An incomplete one never replaces a complete one: the VM may just have failed, and the old proof
-// counts until it is too old.
+// identityVerified processes a proof.
 func (st *stepper) identityVerified(e IdentityVerified) {
 	vm, ok := st.s.VMs.Get(e.Identity.VM)
 	if !ok {
@@ -112,40 +115,54 @@ func (st *stepper) identityVerified(e IdentityVerified) {
 	for instance, base := range e.Identity.Baseline {
 		vm.databases(instance, base.Databases, false, base.At)
 	}
-	whole := e.Identity.Complete()
-	if whole || len(e.Identity.Differs) > 0 || !vm.Identity.Complete() || !vm.Identity.Binding.Names.Equal(e.Identity.Binding.Names) {
-		if !whole && slices.Equal(vm.Identity.Missing, e.Identity.Missing) && slices.Equal(vm.Identity.Differs, e.Identity.Differs) {
-			st.setVM(e.Identity.VM, vm, false)
-			return
-		}
-		before := vm.Identity
-		vm.Identity = e.Identity
-		vm.Identity.At = st.now
-		vm.Identity.Baseline = keepGroups(before.Baseline, e.Identity.Baseline)
-		vm.Identity.Services = keepServices(before.Services, e.Identity.Services)
-		vm.remember(before.Binding, st.now)
-		st.setVM(e.Identity.VM, vm, whole)
-		if whole {
-			st.inheritOwners(e.Identity.VM)
-			st.emit(LogLine{Message: "vm verified", Keys: []any{
-				"vm", e.Identity.VM.String(), "vm_id", e.Identity.Binding.VMID, "computer",
-				e.Identity.Binding.ComputerName,
-			}})
-		} else {
-			st.emit(LogLine{Message: "vm not verified", Keys: []any{"vm", e.Identity.VM.String(), "why", e.Identity.Problems()[0]}})
-		}
+	id := e.Identity.VM
+	if !replacesProof(e.Identity, vm.Identity) {
+		st.setVM(id, vm, false)
 		return
 	}
-	st.setVM(e.Identity.VM, vm, false)
+	before := vm.Identity
+	vm.Identity = e.Identity
+	vm.Identity.At = st.now
+	vm.Identity.Baseline = keepGroups(before.Baseline, e.Identity.Baseline)
+	vm.Identity.Services = keepServices(before.Services, e.Identity.Services)
+	vm.remember(before.Binding, st.now)
+	complete := e.Identity.Complete()
+	st.setVM(id, vm, complete)
+	if !complete {
+		st.emit(LogLine{Message: "vm not verified", Keys: []any{"vm", id.String(), "why", e.Identity.Problems()[0]}})
+		return
+	}
+	st.inheritOwners(id)
+	st.emit(LogLine{Message: "vm verified", Keys: []any{
+		"vm", id.String(), "vm_id", e.Identity.Binding.VMID, "computer", e.Identity.Binding.ComputerName,
+	}})
+}
+
+// replacesProof reports whether a new proof takes the place of the old one. One that only lacks answers does not replace a complete
+// proof for the same names: the VM may just have failed, and the old proof counts until it is too old.
+func replacesProof(proof, old evidence.Identity) bool {
+	if proof.Complete() {
+		return true
+	}
+	sameProblems := slices.Equal(old.Missing, proof.Missing) && slices.Equal(old.Differs, proof.Differs)
+	if sameProblems {
+		return false
+	}
+	contradicts := len(proof.Differs) > 0
+	namesChanged := !old.Binding.Names.Equal(proof.Binding.Names)
+	return contradicts || namesChanged || !old.Complete()
 }
 
 // keepGroups copies an instance's availability groups from the old baseline if the same run of SQL Server no longer reports
 // them. The proof does not need them, and they should not be forgotten because the guests' cluster has no quorum.
-func keepGroups(before, now map[string]evidence.Baseline) map[string]evidence.Baseline {
-	kept := maps.Clone(now)
-	for instance, base := range now {
-		if was := before[instance]; base.Hadr && base.Groups == nil && was.Groups != nil && was.StartTime.Equal(base.StartTime) {
-			base.Groups, base.Databases = was.Groups, was.Databases
+func keepGroups(before, newest map[string]evidence.Baseline) map[string]evidence.Baseline {
+	kept := maps.Clone(newest)
+	for instance, base := range newest {
+		was := before[instance]
+		groupsVanished := base.Hadr && base.Groups == nil && was.Groups != nil
+		if groupsVanished && was.StartTime.Equal(base.StartTime) {
+			base.Groups = was.Groups
+			base.Databases = was.Databases
 			kept[instance] = base
 		}
 	}

@@ -42,14 +42,18 @@ type Host struct {
 
 // sampled adds a sample. view is the one that counts, if there is any.
 func (s Seen) sampled(e Sampled, view wmi.View, trusted bool) Seen {
-	s.Tried, s.Answers, s.unclustered = e.at(), 0, false
+	s.Tried = e.at()
+	s.Answers = 0
+	s.unclustered = false
 	access := map[string]Access{}
 	maps.Copy(access, s.Access)
 	for node, v := range e.Views {
 		if v.Known() {
 			s.Answers++
 		}
-		s.unclustered = s.unclustered || v.Failure == dial.NotRunning
+		if v.Failure == dial.NotRunning {
+			s.unclustered = true
+		}
 		if a := access[node].after(v.At, v.Failure); a != (Access{}) {
 			access[node] = a
 		}
@@ -57,12 +61,16 @@ func (s Seen) sampled(e Sampled, view wmi.View, trusted bool) Seen {
 	if len(access) > 0 {
 		s.Access = access
 	}
+	answered := s.Answers > 0 || s.unclustered
 	switch {
 	case trusted:
-		s.At, s.Nodes, s.roles = e.at(), view.Nodes, rolesOf(view)
-		s.QuorumLost, s.Lost = time.Time{}, lost(s.Lost, view.Nodes, e.at())
+		s.At = e.at()
+		s.Nodes = view.Nodes
+		s.roles = rolesOf(view)
+		s.QuorumLost = time.Time{}
+		s.Lost = lost(s.Lost, view.Nodes, e.at())
 		s.Votes, s.Needed = view.Votes()
-	case (s.Answers > 0 || s.unclustered) && s.QuorumLost.IsZero():
+	case answered && s.QuorumLost.IsZero():
 		s.QuorumLost = e.at()
 	}
 	return s
@@ -90,17 +98,17 @@ func (s Seen) checked(snaps []evidence.Snapshot) Seen {
 	}
 	for _, snap := range snaps {
 		if snap.Placement.Known() {
-			for node, r := range snap.Placement.Value.Hosts {
-				if h := hosts[node]; r.Known() && r.At.After(h.Capacity.At) {
-					h.Capacity = r
-					hosts[node] = h
+			for node, reading := range snap.Placement.Value.Hosts {
+				if host := hosts[node]; reading.Known() && reading.At.After(host.Capacity.At) {
+					host.Capacity = reading
+					hosts[node] = host
 				}
 			}
 		}
-		for node, r := range snap.Loads {
-			if h := hosts[node]; r.Known() && r.At.After(h.Load.At) {
-				h.Load = r
-				hosts[node] = h
+		for node, reading := range snap.Loads {
+			if host := hosts[node]; reading.Known() && reading.At.After(host.Load.At) {
+				host.Load = reading
+				hosts[node] = host
 			}
 		}
 	}

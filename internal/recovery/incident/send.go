@@ -22,14 +22,16 @@ const (
 // sendNeeds lists what is read right before a command, with the account and the connection that the command will use. It
 // returns whether the nodes have to say whether they are the lab, because the limits are allowed only there.
 func (st *stepper) sendNeeds(i *Incident, query *evidence.Query) (identify bool) {
-	a := i.unsent()
-	if a.Claimed.IsZero() {
-		a.Claimed = st.now
+	record := i.unsent()
+	if record.Claimed.IsZero() {
+		record.Claimed = st.now
 	}
-	*query = st.finalQuery(i, a)
+	*query = st.finalQuery(i, record)
 	// A machine that is slower than ever gets as long as the command has waited so far.
-	waited, maximum := st.now.Sub(a.Claimed), maxFinalReading-query.Timeout
-	query.ExtraTimeout, query.ExtraGuestTimeout = min(max(query.ExtraTimeout, waited), maximum), min(max(query.ExtraGuestTimeout, waited), maximum)
+	waited := st.now.Sub(record.Claimed)
+	maximum := maxFinalReading - query.Timeout
+	query.ExtraTimeout = min(max(query.ExtraTimeout, waited), maximum)
+	query.ExtraGuestTimeout = min(max(query.ExtraGuestTimeout, waited), maximum)
 	vm, ok := st.s.inventory(i.VM)
 	return ok && len(st.s.relaxedLimits[st.s.policy(vm)]) > 0
 }
@@ -38,14 +40,17 @@ func (st *stepper) sendNeeds(i *Incident, query *evidence.Query) (identify bool)
 func (st *stepper) finalQuery(i *Incident, r *CommandRecord) evidence.Query {
 	query := st.newQuery(i)
 	spec, _ := r.Command.Method.Spec()
-	query.Timeout, query.AsOperator = revalidateTimeout, true
+	query.Timeout = revalidateTimeout
+	query.AsOperator = true
 	query.ExtraTimeout = min(query.ExtraTimeout, maxFinalReading-query.Timeout)
 	query.ExtraGuestTimeout = min(query.ExtraGuestTimeout, maxFinalReading-query.Timeout)
 	// A SQL Server that works again must have the time that its logins usually need.
 	query.LoginTimeout = min(2*time.Duration(st.s.VMs.of(i.VM).usualLogin), st.s.exporterTimeouts.login)
 	query.Last, query.OthersFor = guard.ActsOn(r.Command, st.serviceOf(i, r.Command))
 	query.Nodes = answering(i, query.Owner)
-	query.Owner, query.PID, query.Via = r.Owner, r.Command.PID, r.Command.Node
+	query.Owner = r.Owner
+	query.PID = r.Command.PID
+	query.Via = r.Command.Node
 	query.Fields = append([]evidence.Field{evidence.FieldHost, evidence.FieldViews}, spec.Before...)
 	if spec.Ends && i.class().Reads(evidence.FieldDiagnostics) { // a login alone does not show that the fault is over
 		query.Fields = append(query.Fields, evidence.FieldDiagnostics)
@@ -65,7 +70,7 @@ func (st *stepper) finalQuery(i *Incident, r *CommandRecord) evidence.Query {
 	if query.Last == evidence.FieldDependents {
 		query.Dependents = []string{r.Command.Service}
 	} else {
-		query.Fields = slices.DeleteFunc(query.Fields, func(p evidence.Field) bool { return p == evidence.FieldDependents })
+		query.Fields = slices.DeleteFunc(query.Fields, func(f evidence.Field) bool { return f == evidence.FieldDependents })
 	}
 	if query.Via != "" && !slices.Contains(query.Nodes, query.Via) {
 		query.Nodes = append(query.Nodes, query.Via)
@@ -88,96 +93,128 @@ func (st *stepper) finalInput(i *Incident, r *CommandRecord) *guard.Input {
 
 // send evaluates the final check (G9) and sends the command.
 func (st *stepper) send(i *Incident, snap *evidence.Snapshot, lab evidence.Reading[bool]) {
-	a := i.unsent()
+	record := i.unsent()
 	if i.TakenOver != nil { // the command before was certainly not sent, and was to be sent again
 		st.yield(i)
 		return
 	}
-	if a == nil {
+	if record == nil {
 		return
 	}
 	if i.underway() && st.outlived(i) {
-		st.fail(i, a, remedy.Transient, fmt.Sprintf("%s was not sent, because the ledger may be incomplete (pause %s)", a.Command.Describe(), lossPause))
+		why := fmt.Sprintf("%s was not sent, because the ledger may be incomplete (pause %s)", record.Command.Describe(), lossPause)
+		st.fail(i, record, remedy.Transient, why)
 		return
 	}
-	if spec, _ := a.Command.Method.Spec(); spec.Ends && (st.interrupted(i, a) || st.late(i, a)) {
-		return // a start is never too late, because what was stopped must run again
+	// Only a command that stops or ends something can be too late. What was stopped must run again.
+	if spec, _ := record.Command.Method.Spec(); spec.Ends {
+		if st.interrupted(i, record) {
+			return
+		}
+		if st.late(i, record) {
+			return
+		}
 	}
-	in := st.finalInput(i, a)
+	in := st.finalInput(i, record)
 	snap = new(*snap) // a step must not change its event
 	// Which VM runs Hypervigil does not change within the minute that a plan may wait, and a name server may be slow.
-	for _, r := range i.Snapshots {
-		if !r.Self.At.IsZero() {
-			snap.Self = r.Self
+	for _, earlier := range i.Snapshots {
+		if !earlier.Self.At.IsZero() {
+			snap.Self = earlier.Self
 		}
 	}
 	in.Snapshots = append(slices.Clip(i.Snapshots), snap)
 	if len(in.RelaxedLimits) > 0 { // otherwise the nodes were not asked, and the newest sample counts
 		in.Lab = lab.Known() && lab.Value
 	}
-	v := guard.Revalidate(*in, a.Command, a.Owner)
-	if st.putsOff(i, a, in, v) {
+	verdict := guard.Revalidate(*in, record.Command, record.Owner)
+	if st.putsOff(i, record, in, verdict) {
 		return
 	}
-	if !i.underway() || (a.Follower && len(i.triesBefore(a)) == 0) {
-		f, no := guard.Forbidden(*in)
-		if no && !f.Unread() {
-			st.rollback(i, f.Because())
+	firstTryOfFollower := record.Follower && len(i.triesBefore(record)) == 0
+	if !i.underway() || firstTryOfFollower {
+		veto, forbidden := guard.Forbidden(*in)
+		if forbidden && !veto.Unread() {
+			st.rollback(i, veto.Because())
 			return
 		}
-		if no && v.Outcome == guard.Pass {
-			f.Guard, f.Name = v.Guard, v.Name // only a hold: nothing forbids the command
-			v = f
+		if forbidden && verdict.Outcome == guard.Pass {
+			// A reading is missing, and nothing is known to forbid the command. So the final check only waits.
+			veto.Guard = verdict.Guard
+			veto.Name = verdict.Name
+			verdict = veto
 		}
 	}
 	if i.Failed == "" { // the starts after a failure must not hide the check that caused it
-		i.Verdicts = append(slices.DeleteFunc(slices.Clone(i.Verdicts), func(o guard.Verdict) bool { return o.Guard == v.Guard }), v)
+		others := slices.DeleteFunc(slices.Clone(i.Verdicts), func(other guard.Verdict) bool { return other.Guard == verdict.Guard })
+		i.Verdicts = append(others, verdict)
 	}
-	decidedLongAgo := snap.Started.Sub(a.Planned) > decisionAge && !(a.By != "" && mutantIgnores("consent"))
-	if v.Outcome == guard.Pass && !i.underway() && decidedLongAgo {
-		st.outdated(i, a)
+	decidedLongAgo := snap.Started.Sub(record.Planned) > decisionAge
+	if record.By != "" && mutantIgnores("consent") {
+		decidedLongAgo = false
+	}
+	if verdict.Outcome == guard.Pass && !i.underway() && decidedLongAgo {
+		st.outdated(i, record)
 		return
 	}
-	switch v.Outcome {
+	switch verdict.Outcome {
 	case guard.Pass:
-		// The result of an earlier try, which was not sent, does not matter.
-		a.State, a.Issued, a.Result = Issued, st.now, nil
-		a.ReadAge, a.Ran = st.now.Sub(guard.Oldest(snap)), snap.Host.Value.Uptime
-		i.Next = time.Time{}
-		st.timeline(i, "issued", a.Command.Describe())
-		notAfter, _ := guard.Deadline(snap, a.Command)
-		st.emit(Order{Incident: i.ID, Number: a.Number, Rung: a.Rung, Command: a.Command, ReadAt: guard.Oldest(snap), NotAfter: notAfter})
+		st.finalCheckPassed(i, record, snap)
 	case guard.Hold:
-		if a.Follower {
-			st.dropFollowers(i, v.Detail)
-			return
-		}
-		if st.now.Sub(a.Claimed) > claimLimit {
-			if v.Means(guard.StillStopping) && a.Command.Service != in.Service {
-				st.skipDependent(i, a, remedy.Transient, "waited for more than "+display.Duration(claimLimit)+": "+v.Detail)
-				return
-			}
-			st.fail(i, a, i.causeOf(v, a), "the final check could not be completed within "+display.Duration(claimLimit)+": "+v.Detail)
-			return
-		}
-		i.Next = earliest(v.Until, st.now.Add(readEvery))
+		st.finalCheckWaits(i, record, verdict, in.Service)
 	case guard.Refuse, guard.Propose, guard.NotApplicable:
-		st.refusal(i, v)
-		st.timeline(i, "not sent", v.Detail)
-		switch {
-		case v.Means(guard.PlanOutdated) && !i.underway():
-			st.rollback(i, v.Detail)
-		case v.Means(guard.NothingToDo):
-			// Somebody started or restarted it, the fault is over, the guest responds, or the process has ended by itself. The rest of
-			// the plan starts what was stopped.
-			a.State, a.Ended, a.Why = Verified, st.now, "not sent: "+v.Detail
-			if v.Means(guard.FaultOver) {
-				i.cancelPending(st.now, a.Why)
-			}
-			st.proceed(i)
-		default:
-			st.fail(i, a, i.causeOf(v, a), "the final check refused it: "+v.Detail)
+		st.finalCheckRefused(i, record, verdict)
+	}
+}
+
+// finalCheckPassed records a command as issued, and orders the driver to send it.
+func (st *stepper) finalCheckPassed(i *Incident, r *CommandRecord, snap *evidence.Snapshot) {
+	readAt := guard.Oldest(snap)
+	r.State = Issued
+	r.Issued = st.now
+	r.Result = nil // that of an earlier try, which was not sent, does not matter
+	r.ReadAge = st.now.Sub(readAt)
+	r.Ran = snap.Host.Value.Uptime
+	i.Next = time.Time{}
+	st.timeline(i, "issued", r.Command.Describe())
+	notAfter, _ := guard.Deadline(snap, r.Command)
+	st.emit(Order{Incident: i.ID, Number: r.Number, Rung: r.Rung, Command: r.Command, ReadAt: readAt, NotAfter: notAfter})
+}
+
+// finalCheckWaits repeats the final check, or gives the command up after claimLimit. ownService is that of the command's instance.
+func (st *stepper) finalCheckWaits(i *Incident, r *CommandRecord, v guard.Verdict, ownService string) {
+	dependentStillStops := v.Means(guard.StillStopping) && r.Command.Service != ownService
+	switch {
+	case r.Follower:
+		st.dropFollowers(i, v.Detail)
+	case st.now.Sub(r.Claimed) <= claimLimit:
+		i.Next = earliest(v.Until, st.now.Add(readEvery))
+	case dependentStillStops:
+		st.skipDependent(i, r, remedy.Transient, "waited for more than "+display.Duration(claimLimit)+": "+v.Detail)
+	default:
+		st.fail(i, r, i.causeOf(v, r), "the final check could not be completed within "+display.Duration(claimLimit)+": "+v.Detail)
+	}
+}
+
+// finalCheckRefused drops the plan, skips the command or lets the action fail.
+func (st *stepper) finalCheckRefused(i *Incident, r *CommandRecord, v guard.Verdict) {
+	st.refusal(i, v)
+	st.timeline(i, "not sent", v.Detail)
+	switch {
+	case v.Means(guard.PlanOutdated) && !i.underway():
+		st.rollback(i, v.Detail)
+	case v.Means(guard.NothingToDo):
+		// Somebody started or restarted it, the fault is over, the guest responds, or the process has ended by itself. The rest of
+		// the plan starts what was stopped.
+		r.State = Verified
+		r.Ended = st.now
+		r.Why = "not sent: " + v.Detail
+		if v.Means(guard.FaultOver) {
+			i.cancelPending(st.now, r.Why)
 		}
+		st.proceed(i)
+	default:
+		st.fail(i, r, i.causeOf(v, r), "the final check refused it: "+v.Detail)
 	}
 }
 
@@ -203,8 +240,8 @@ func (i *Incident) onlyStoppedServices() bool {
 	return !slices.ContainsFunc(i.present(), func(r CommandRecord) bool { return r.mayHaveLeft() && r.Command.Method != remedy.StopService })
 }
 
-// outdated drops a rung that could begin only now, long after its decision. Meanwhile only G9 was asked: the alert may be
-// silenced, or a storm have begun. An approval is no evidence, so that an approved rung is dropped too. But the approval is not used up.
+// outdated drops a rung that could begin only now, long after its decision. Meanwhile only G9 was checked: the alert may be silenced,
+// or a storm may have begun. An approval is no evidence, so an approved rung is dropped too. But the approval is not used up.
 func (st *stepper) outdated(i *Incident, r *CommandRecord) {
 	i.returnApproval(r.Planned)
 	st.unstarted(i, r, "it could not be sent within "+display.Duration(decisionAge)+" of the decision")
@@ -214,8 +251,8 @@ func (st *stepper) outdated(i *Incident, r *CommandRecord) {
 // failed (G14). If it happens too often, an operator is called.
 func (st *stepper) unstarted(i *Incident, r *CommandRecord, why string) {
 	times := 1
-	for _, b := range i.Commands {
-		if b.Outdated && b.Rung == r.Rung {
+	for _, earlier := range i.Commands {
+		if earlier.Outdated && earlier.Rung == r.Rung {
 			times++
 		}
 	}
@@ -238,51 +275,51 @@ func (st *stepper) commanded(e Commanded) {
 	if !ok {
 		return
 	}
-	a := i.current()
-	if a == nil || a.Number != e.Number || a.State != Issued {
+	record := i.current()
+	if record == nil || record.Number != e.Number || record.State != Issued {
 		return
 	}
-	r := e.Result
-	a.Result = &r
-	st.commandShows(i, a)
+	result := e.Result
+	record.Result = &result
+	st.commandShows(i, record)
 	switch {
-	case !r.Sent:
+	case !result.Sent:
 		// It certainly was not sent, and is checked again before the next try.
-		a.State = Planned
-		if st.now.Sub(a.Claimed) > claimLimit {
-			if r.Failure == remedy.Stale && !i.underway() {
-				st.outdated(i, a) // our own ledger could not be written for so long, which says nothing about the VM
+		record.State = Planned
+		if st.now.Sub(record.Claimed) > claimLimit {
+			if result.Failure == remedy.Stale && !i.underway() {
+				st.outdated(i, record) // our own ledger could not be written for so long, which says nothing about the VM
 				return
 			}
-			st.fail(i, a, remedy.Transient, "it could not be sent for "+display.Duration(claimLimit)+": "+r.Failure+" "+r.Detail)
+			st.fail(i, record, remedy.Transient, "it could not be sent for "+display.Duration(claimLimit)+": "+result.Failure+" "+result.Detail)
 			return
 		}
 		i.Next = st.now.Add(awaitEvery)
-		st.timeline(i, "not sent", r.Failure+" "+r.Detail)
+		st.timeline(i, "not sent", result.Failure+" "+result.Detail)
 		st.reloadLadder(i) // a reload meanwhile took it for sent
 		return
-	case !r.Answered && !r.Unknown:
+	case !result.Answered && !result.Unknown:
 		// The server itself rejected it.
-		cause, why, _ := remedy.Classify(a.Command, r)
-		st.fail(i, a, cause, why)
+		cause, why, _ := remedy.Classify(record.Command, result)
+		st.fail(i, record, cause, why)
 		return
-	case r.Generic:
-		a.State = Unknown
+	case result.Generic:
+		record.State = Unknown
 		i.Next = st.now
 		st.timeline(i, "answered", "the cluster returned a generic error; the state of the clustered role shows whether it accepted the command")
-	case !r.Answered:
-		a.State = Unknown
+	case !result.Answered:
+		record.State = Unknown
 		i.Next = st.now
-		st.timeline(i, "unknown", "the answer was lost ("+r.Failure+"); the result is being looked up, and the command is never sent again")
+		st.timeline(i, "unknown", "the answer was lost ("+result.Failure+"); the result is being looked up, and the command is never sent again")
 	default:
-		cause, why, ok := remedy.Classify(a.Command, r)
+		cause, why, ok := remedy.Classify(record.Command, result)
 		if !ok {
-			st.startFailed(i, a, cause, why)
+			st.startFailed(i, record, cause, why)
 			return
 		}
-		a.State = Observed
+		record.State = Observed
 		i.Next = st.now.Add(awaitEvery)
-		st.timeline(i, "answered", fmt.Sprintf("%s returned %d", a.Command.Method, r.Code))
+		st.timeline(i, "answered", fmt.Sprintf("%s returned %d", record.Command.Method, result.Code))
 	}
 }
 
@@ -320,8 +357,12 @@ func (st *stepper) late(i *Incident, r *CommandRecord) bool {
 func (i *Incident) lastIssued() *CommandRecord {
 	var last *CommandRecord
 	for n := range i.Commands {
-		if a := &i.Commands[n]; !a.Issued.IsZero() && (last == nil || a.Issued.After(last.Issued)) {
-			last = a
+		record := &i.Commands[n]
+		if record.Issued.IsZero() {
+			continue
+		}
+		if last == nil || record.Issued.After(last.Issued) {
+			last = record
 		}
 	}
 	return last
@@ -331,9 +372,12 @@ func (i *Incident) lastIssued() *CommandRecord {
 // being sent yet.
 func (i *Incident) cancelPending(now time.Time, why string) {
 	for n := range i.Commands {
-		a := &i.Commands[n]
-		if s, ok := a.Command.Method.Spec(); a.State == Planned && ok && s.Ends {
-			a.State, a.Ended, a.Why = Verified, now, why
+		record := &i.Commands[n]
+		spec, ok := record.Command.Method.Spec()
+		if ok && spec.Ends && record.State == Planned {
+			record.State = Verified
+			record.Ended = now
+			record.Why = why
 		}
 	}
 }

@@ -39,16 +39,18 @@ func serviceNamed(vm *config.VirtualMachine, name string) *config.Service {
 // addService adds to the guards' input what only the incident of a service has.
 func (st *stepper) addService(in *guard.Input, vm *config.VirtualMachine) {
 	if s := vm.Service(in.Subject.Instance); s != nil {
-		in.Service, in.Check, in.HangTimeout = s.Name, s.Endpoint(), in.Policy.ForService(s).HealthCheckTimeout
+		in.Service = s.Name
+		in.Check = s.Endpoint()
+		in.HangTimeout = in.Policy.ForService(s).HealthCheckTimeout
 	}
 	if in.Incident == "" { // a readiness check
 		return
 	}
-	st.open(func(j *Incident) bool {
-		if j.Cluster == in.Subject.Cluster && !j.Fault.OfService() {
+	st.open(func(other *Incident) bool {
+		if other.Cluster == in.Subject.Cluster && !other.Fault.OfService() {
 			in.OtherIncidents = append(in.OtherIncidents, guard.OtherIncident{
-				Incident: j.ID, VM: j.VM.Name, Since: latest(j.OpenedAt, j.Alert.StartsAt),
-				Handled: j.pending() && j.HealthyAt.IsZero(), Acting: j.Phase == Acting, Deliberate: j.Deliberate,
+				Incident: other.ID, VM: other.VM.Name, Since: latest(other.OpenedAt, other.Alert.StartsAt),
+				Handled: other.pending() && other.HealthyAt.IsZero(), Acting: other.Phase == Acting, Deliberate: other.Deliberate,
 			})
 		}
 		return false // it is only looked at
@@ -75,12 +77,16 @@ func (st *stepper) loginTime(vm *config.VirtualMachine, instance string) time.Du
 	return min(st.s.exporterTimeouts.login, st.s.policy(vm).HealthCheckTimeout)
 }
 
-// serviceBack returns the snapshot, or a copy in which the service works. After a crash or a restart, an HTTP status below 500 shows that the
-// service is back, such as 401 from a site with a login. Another restart would not change it, so the action has not failed. If the status is
-// not accepted, WindowsServiceUnreachable reports that.
+// serviceBack returns the snapshot, or a copy in which the service works. After a crash or a restart, an HTTP status below 500 shows
+// that the service is back, such as 401 from a site with a login. Another restart would not change the status, so the action has not
+// failed. If the status is not accepted, WindowsServiceUnreachable reports that.
 func (i *Incident) serviceBack(snap *evidence.Snapshot) *evidence.Snapshot {
-	crashed := i.Alert.Labels["fault"] == string(evidence.WindowsService) // the alert of another exporter may be about this very status
-	if !i.Fault.OfService() || !crashed && !i.begun() || !guard.OnlyAnswers(snap.Login) {
+	if !i.Fault.OfService() {
+		return snap
+	}
+	crashed := i.Alert.Labels[labelFault] == string(evidence.WindowsService) // the alert of another exporter may be about this very status
+	crashedOrRestarted := crashed || i.begun()
+	if !crashedOrRestarted || !guard.OnlyAnswers(snap.Login) {
 		return snap
 	}
 	works := *snap
@@ -88,7 +94,8 @@ func (i *Incident) serviceBack(snap *evidence.Snapshot) *evidence.Snapshot {
 	return &works
 }
 
-// listed reports whether a service that depends on the incident's SQL Server is listed itself. If it does not start, that is a fault of its own.
+// listed reports whether a service that depends on the incident's SQL Server is listed itself. If it does not start, that is a
+// fault of its own.
 func (st *stepper) listed(i *Incident, service string) bool {
 	vm, ok := st.s.inventory(i.VM)
 	return ok && !i.Fault.OfService() && serviceNamed(vm, service) != nil
@@ -98,18 +105,19 @@ func (st *stepper) listed(i *Incident, service string) bool {
 // stopped on purpose, so that this one has to call an operator.
 func (st *stepper) unstartedServices(i *Incident) []string {
 	var names []string
-	for _, a := range i.present() {
-		if c := a.Command; c.Method == remedy.StartService && a.State == Failed && a.Cause != "" && !a.repeated() && st.listed(i, c.Service) {
-			names = append(names, c.Service)
+	for _, record := range i.present() {
+		startFailed := record.Command.Method == remedy.StartService && record.State == Failed && record.Cause != ""
+		if startFailed && !record.repeated() && st.listed(i, record.Command.Service) {
+			names = append(names, record.Command.Service)
 		}
 	}
 	return names
 }
 
 // keepServices adds to new baselines of services what only the earlier ones know.
-func keepServices(before, now map[string]evidence.ServiceBaseline) map[string]evidence.ServiceBaseline {
-	kept := maps.Clone(now)
-	for name, base := range now {
+func keepServices(before, newest map[string]evidence.ServiceBaseline) map[string]evidence.ServiceBaseline {
+	kept := maps.Clone(newest)
+	for name, base := range newest {
 		kept[name] = base.After(before[name])
 	}
 	return kept

@@ -27,13 +27,14 @@ func (st *stepper) excuse(i *Incident, step Purpose) (repeated bool) {
 	if step != Send && step != Await {
 		return false
 	}
-	a := i.unsent()
-	if step == Send && a != nil && i.restores(a) { // what was stopped must not stay down for a reading that its start does not need
-		a.Claimed = st.now // its final check gets its whole time again
+	unsent := i.unsent()
+	// What was stopped must not stay down because of a reading that its start does not need.
+	if step == Send && unsent != nil && i.restores(unsent) {
+		unsent.Claimed = st.now // its final check gets its whole time again
 		return false
 	}
-	if a != nil {
-		a.Claimed = time.Time{}
+	if unsent != nil {
+		unsent.Claimed = time.Time{}
 	}
 	i.Next = st.now.Add(awaitEvery)
 	return true

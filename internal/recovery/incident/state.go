@@ -27,8 +27,8 @@ type State struct {
 	// Maintenances are the running ones and those that ended recently, oldest first. They must not be changed.
 	Maintenances   []*Maintenance
 	maintenanceDue time.Time // when one of them, or a window, needs the next step; zero: never
-	// LastWatchdog is when Watchdog last arrived since the receiver's start; Silent says that the dead-man's switch is engaged
-	// (G29).
+	// LastWatchdog is when Watchdog last arrived since the receiver's start. WatchdogMissing says that the dead-man's switch is
+	// engaged (G29).
 	LastWatchdog    time.Time
 	WatchdogMissing bool
 	// Audit is the end of the audit record, Epoch the writer's fencing token, which is part of every entry and action.
@@ -43,7 +43,8 @@ type State struct {
 	// NoPrometheusSince is the last sign of life of Prometheus if the next one is overdue. Only the state that people see has it, because no
 	// decision depends on it.
 	NoPrometheusSince time.Time
-	// Overloaded is how much of the last stall.Window the receiver could not run, if that is too much. The driver sets it. No decision depends on it.
+	// Overloaded is how much of the last stall.Window the receiver could not run, if that is too much. The driver sets it.
+	// No decision depends on it.
 	Overloaded time.Duration
 	// Queries numbers the readings, so that a late answer is recognized.
 	Queries uint64
@@ -114,7 +115,8 @@ func New(cfg *config.Config, now time.Time) State {
 func (s State) configured(cfg *config.Config) State {
 	s.Config = cfg
 	s.Clusters = maps.Clone(s.Clusters)
-	s.inventoried, s.groups = map[evidence.VM]*config.VirtualMachine{}, map[group][]evidence.VM{}
+	s.inventoried = map[evidence.VM]*config.VirtualMachine{}
+	s.groups = map[group][]evidence.VM{}
 	s.names = map[*config.VirtualMachine]evidence.Names{}
 	s.exporterTimeouts = exporterTimeoutsOf(cfg)
 	s.relaxedLimits = make(map[*config.Policy][]string, len(cfg.Receiver.Policies))
@@ -127,7 +129,8 @@ func (s State) configured(cfg *config.Config) State {
 		}
 		for _, vm := range c.VirtualMachines {
 			id := evidence.VM{Cluster: c.Name, Name: vm.Name}
-			s.inventoried[id], s.names[vm] = vm, evidence.NamesOf(vm)
+			s.inventoried[id] = vm
+			s.names[vm] = evidence.NamesOf(vm)
 			g := group{c.Name, vm.GroupName()}
 			s.groups[g] = append(s.groups[g], id)
 			if _, ok := s.VMs.Get(id); !ok {

@@ -103,10 +103,10 @@ func (st *stepper) emit(e Effect) { st.effects = append(st.effects, e) }
 
 // past lists the attempts of an incident's cluster. Another incident's may have changed in this step.
 func (st *stepper) past(i *Incident) []guard.Attempt {
-	list := slices.DeleteFunc(st.s.Incidents.past(i.Cluster), func(p guard.Attempt) bool { return st.work.has(p.Incident) })
-	for _, j := range st.work {
-		if j.Cluster == i.Cluster {
-			list = append(list, j.past()...)
+	list := slices.DeleteFunc(st.s.Incidents.past(i.Cluster), func(attempt guard.Attempt) bool { return st.work.has(attempt.Incident) })
+	for _, other := range st.work {
+		if other.Cluster == i.Cluster {
+			list = append(list, other.past()...)
 		}
 	}
 	return list
@@ -114,10 +114,11 @@ func (st *stepper) past(i *Incident) []guard.Attempt {
 
 // latched is the incident that blocks the subject of another one (G14).
 func (st *stepper) latched(i *Incident) string {
-	vm, service := i.VM, i.otherService()
-	for _, j := range st.work {
-		if j.VM == vm && j.Latches && j.otherService() == service {
-			return j.ID
+	vm := i.VM
+	service := i.otherService()
+	for _, other := range st.work {
+		if other.VM == vm && other.Latches && other.otherService() == service {
+			return other.ID
 		}
 	}
 	id := st.s.Incidents.LatchedService(vm, service)
@@ -199,36 +200,45 @@ func (i *Incident) shorten() {
 }
 
 // setPhase changes an incident's phase and reports it.
-func (st *stepper) setPhase(i *Incident, p Phase, summary string) {
-	if i.TakenOver != nil && !i.Closed() && p != Acting && p != Verifying && p != Recovering {
-		p, summary = Reported, i.takenSummary() // nothing is decided or offered any more, and nobody is called
+func (st *stepper) setPhase(i *Incident, phase Phase, summary string) {
+	finishing := phase == Acting || phase == Verifying || phase == Recovering
+	if i.TakenOver != nil && !i.Closed() && !finishing {
+		// Nothing is decided or offered any more, and nobody is called.
+		phase = Reported
+		summary = i.takenSummary()
 	}
 	if !strings.HasSuffix(summary, ".") {
 		summary += "."
 	}
-	if i.Phase == p && i.Summary == summary {
+	if i.Phase == phase && i.Summary == summary {
 		return
 	}
-	changed := i.Phase != p
-	if !i.Phase.looksFor() || !p.looksFor() {
-		i.HeldSince, i.HeldBy = time.Time{}, "" // the next hold is a different one
+	changed := i.Phase != phase
+	if !i.Phase.looksFor() || !phase.looksFor() {
+		// The next hold is a different one.
+		i.HeldSince = time.Time{}
+		i.HeldBy = ""
 	}
-	i.Phase, i.Summary = p, summary
-	if p != Proposed {
+	i.Phase = phase
+	i.Summary = summary
+	if phase != Proposed {
 		i.Offer = nil
 	}
-	if p != Acting {
+	if phase != Acting {
 		i.Capturing = false
 	}
 	if !changed {
 		return
 	}
-	if p == Acting { // what follows the commands is judged from then on
-		i.StalledSince, i.UnprovenSince, i.Recovery, i.RecoveredAt = time.Time{}, time.Time{}, nil, time.Time{}
+	if phase == Acting { // what follows the commands is judged from then on
+		i.StalledSince = time.Time{}
+		i.UnprovenSince = time.Time{}
+		i.Recovery = nil
+		i.RecoveredAt = time.Time{}
 	}
-	st.timeline(i, string(p), summary)
+	st.timeline(i, string(phase), summary)
 	st.emit(LogLine{Message: "incident state changed", Keys: []any{
-		"state", string(p), "incident", i.ID, "cluster", i.Cluster, "vm", i.VM.Name, "sql_instance", i.Instance, "fault",
+		"state", string(phase), "incident", i.ID, "cluster", i.Cluster, "vm", i.VM.Name, "sql_instance", i.Instance, "fault",
 		string(i.Fault), "summary", summary,
 	}})
 }
@@ -251,24 +261,25 @@ func (st *stepper) owners(i *Incident) []guard.Ownership {
 }
 
 // trimmed is a snapshot whose views contain only one group: a copy, unless that is so already.
-func trimmed(r *evidence.Snapshot, group string) *evidence.Snapshot {
-	if onlyOf(r, group) {
-		return r
+func trimmed(snap *evidence.Snapshot, group string) *evidence.Snapshot {
+	if onlyOf(snap, group) {
+		return snap
 	}
-	t := *r
-	t.Views = maps.Clone(r.Views)
-	for node, v := range r.Views {
+	reduced := *snap
+	reduced.Views = maps.Clone(snap.Views)
+	for node, v := range snap.Views {
 		v.Value = trim(v.Value, group)
-		t.Views[node] = v
+		reduced.Views[node] = v
 	}
-	return &t
+	return &reduced
 }
 
 // onlyOf reports whether the views of a snapshot contain no other group.
-func onlyOf(r *evidence.Snapshot, group string) bool {
-	for _, v := range r.Views {
-		if slices.ContainsFunc(v.Value.Groups, func(g wmi.Group) bool { return g.Name != group }) ||
-			slices.ContainsFunc(v.Value.Resources, func(r wmi.Resource) bool { return r.Group != group }) {
+func onlyOf(snap *evidence.Snapshot, group string) bool {
+	otherGroup := func(g wmi.Group) bool { return g.Name != group }
+	ofOtherGroup := func(r wmi.Resource) bool { return r.Group != group }
+	for _, view := range snap.Views {
+		if slices.ContainsFunc(view.Value.Groups, otherGroup) || slices.ContainsFunc(view.Value.Resources, ofOtherGroup) {
 			return false
 		}
 	}

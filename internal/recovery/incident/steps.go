@@ -74,10 +74,11 @@ func (st *stepper) due() {
 // next is the earliest time at which something is due: the Wake of this state.
 func (s *State) next() time.Time {
 	first := s.watchdogDue()
-	if due := s.maintenanceDue; !due.IsZero() && (first.IsZero() || due.Before(first)) {
+	isSooner := func(at time.Time) bool { return first.IsZero() || at.Before(first) }
+	if due := s.maintenanceDue; !due.IsZero() && isSooner(due) {
 		first = due
 	}
-	if m, ok := s.Incidents.due.first(); ok && (first.IsZero() || m.at.Before(first)) {
+	if m, ok := s.Incidents.due.first(); ok && isSooner(m.at) {
 		return m.at
 	}
 	return first
@@ -86,27 +87,28 @@ func (s *State) next() time.Time {
 // read makes the readings for the next step.
 func (st *stepper) read(i *Incident) {
 	st.s.Queries++
-	i.Asked, i.QueryID = i.step(), st.s.Queries
-	l := Read{Incident: i.ID, QueryID: i.QueryID, Purpose: i.Asked, Query: st.newQuery(i)}
+	i.Asked = i.step()
+	i.QueryID = st.s.Queries
+	request := Read{Incident: i.ID, QueryID: i.QueryID, Purpose: i.Asked, Query: st.newQuery(i)}
 	switch i.Asked {
 	case Confirm:
-		st.confirmNeeds(i, &l.Query)
+		st.confirmNeeds(i, &request.Query)
 	case Capture:
-		st.captureNeeds(i, &l.Query)
+		st.captureNeeds(i, &request.Query)
 	case Send:
-		l.Identify = st.sendNeeds(i, &l.Query)
+		request.Identify = st.sendNeeds(i, &request.Query)
 	case Await:
-		st.awaitNeeds(i, &l.Query)
+		st.awaitNeeds(i, &request.Query)
 	case Verify:
-		st.healthNeeds(i, &l.Query)
+		st.healthNeeds(i, &request.Query)
 	case Watch:
-		st.watchNeeds(i, &l.Query)
+		st.watchNeeds(i, &request.Query)
 	}
 	if i.Asked != Send && i.Asked != Capture { // a command waits for these two
-		st.lengthen(i, &l.Query)
-		l.Query.LoginTimeout = st.loginTimeout(l.Query)
+		st.lengthen(i, &request.Query)
+		request.Query.LoginTimeout = st.loginTimeout(request.Query)
 	}
-	st.emit(l)
+	st.emit(request)
 }
 
 // readDone evaluates the readings of a step.
@@ -125,8 +127,11 @@ func (st *stepper) readDone(e ReadDone) {
 	}
 	step := i.Asked
 	i.Asked = ""
-	if spoiled && st.excuse(i, step) {
-		return
+	if spoiled {
+		repeated := st.excuse(i, step)
+		if repeated {
+			return
+		}
 	}
 	snap = i.serviceBack(st.recognized(i, snap))
 	if vm, ok := st.s.inventory(i.VM); ok {
@@ -169,35 +174,52 @@ func orEmpty[T any](p *T) *T {
 func (st *stepper) remember(i *Incident, snap *evidence.Snapshot) {
 	st.broken(i, snap)
 	i.follow(snap)
-	if s := snap.Service; s.Known() {
-		i.staysDown(s.Value)
-		before := i.StopEvent
-		word := before
-		if was := i.Service; was.State == wmi.ServiceStopped && s.Value.State == was.State && s.Value.ExitCode != was.ExitCode {
-			word = guard.StopEvent{Past: cmp.Or(word.At, word.Past)} // it was started since it stopped, and failed at once
-		}
-		st.outdateStop(i, snap)
-		asked := i.OpenedAt.Add(-earlyFor - earlyGap) // early readings may have asked for it
-		i.StopEvent = word.Next(snap, asked, i.Alert.StartsAt)
-		if i.StopEvent.Event.At.IsZero() && st.s.Jumps.ahead(st.now) > 0 { // the clock of the alert may have jumped too
-			i.StopEvent = word.Next(snap, asked, st.earliestInGuest(i.Alert.StartsAt))
-		}
-		if w := i.StopEvent; !w.At.IsZero() && snap.Stop.Value.Outdates(w.Event) {
-			i.StopEvent = guard.StopEvent{Past: w.At, Down: w.Down, Read: w.Read}
-		}
-		if !before.At.IsZero() && i.StopEvent.At.IsZero() {
-			i.Service.State = wmi.ServiceRunning // it ran in the meantime, whether a snapshot saw that or not
-		}
-		switch {
-		case s.Value.State != wmi.ServiceStopped || !guard.LooksStopped(snap) && i.StopEvent.At.IsZero():
-			i.StoppedSince = time.Time{}
-		case i.StoppedSince.IsZero(), !before.At.IsZero() && i.StopEvent.At.After(before.At):
-			i.StoppedSince = s.At
-		default: // somebody may have started and stopped it between two readings
-			i.StoppedSince = latest(i.StoppedSince, loggedStop(snap.Stop))
-		}
+	if snap.Service.Known() {
+		i.staysDown(snap.Service.Value)
+		st.rememberStop(i, snap)
 	}
-	i.Snapshots = append(slices.Clip(i.Snapshots[max(0, len(i.Snapshots)+1-keepSnapshots):]), snap)
+	dropped := max(0, len(i.Snapshots)+1-keepSnapshots)
+	i.Snapshots = append(slices.Clip(i.Snapshots[dropped:]), snap)
+}
+
+// rememberStop notes which event of the guest's log belongs to the service's present stop, and since when the service is stopped.
+// The snapshot must have the service.
+func (st *stepper) rememberStop(i *Incident, snap *evidence.Snapshot) {
+	service := snap.Service.Value
+	stopped := service.State == wmi.ServiceStopped
+	before := i.StopEvent
+	known := before
+	startedAndFailed := stopped && i.Service.State == wmi.ServiceStopped && service.ExitCode != i.Service.ExitCode
+	if startedAndFailed { // between two readings, so the event belongs to an earlier stop
+		known = guard.StopEvent{Past: cmp.Or(before.At, before.Past)}
+	}
+	st.outdateStop(i, snap)
+
+	asked := i.OpenedAt.Add(-earlyFor - earlyGap) // early readings may have asked for it
+	event := known.Next(snap, asked, i.Alert.StartsAt)
+	if event.At.IsZero() && st.s.Jumps.ahead(st.now) > 0 { // the clock of the alert may have jumped too
+		event = known.Next(snap, asked, st.earliestInGuest(i.Alert.StartsAt))
+	}
+	if !event.At.IsZero() && snap.Stop.Value.Outdates(event.Event) {
+		event = guard.StopEvent{Past: event.At, Down: event.Down, Read: event.Read}
+	}
+	i.StopEvent = event
+
+	hadEvent := !before.At.IsZero()
+	hasEvent := !event.At.IsZero()
+	if hadEvent && !hasEvent {
+		i.Service.State = wmi.ServiceRunning // it ran in the meantime, whether a snapshot saw that or not
+	}
+	cleanOrLogged := hasEvent || guard.LooksStopped(snap)
+	stoppedAgain := hadEvent && event.At.After(before.At)
+	switch {
+	case !stopped, !cleanOrLogged:
+		i.StoppedSince = time.Time{}
+	case i.StoppedSince.IsZero(), stoppedAgain:
+		i.StoppedSince = snap.Service.At
+	default: // somebody may have started and stopped it between two readings
+		i.StoppedSince = latest(i.StoppedSince, loggedStop(snap.Stop))
+	}
 }
 
 // loggedStop is when the service stopped at the latest according to the guest's log, by our clock; zero if the log does not say.
@@ -221,7 +243,8 @@ func (st *stepper) outdateStop(i *Incident, snap *evidence.Snapshot) {
 		return
 	}
 	i.Deliberate = false
-	if i.Phase == Refused && !i.begun() && !i.Acked && i.TakenOver == nil && i.Rejected == nil {
+	operatorDecided := i.Acked || i.TakenOver != nil || i.Rejected != nil
+	if i.Phase == Refused && !i.begun() && !operatorDecided {
 		i.Rung = 0
 		st.setPhase(i, Confirming, i.What()+" was to run again, and does not. Checking again")
 	}

@@ -23,10 +23,12 @@ type usual time.Duration
 
 // after is the time after a snapshot. It rises at once and falls slowly. Only answers count, so that a dead machine teaches nothing.
 func (u usual) after(answers []evidence.Answer, from evidence.Source) usual {
-	took, answered := time.Duration(0), false
+	var took time.Duration
+	answered := false
 	for _, a := range answers {
 		if a.Known() && a.Field.Source() == from {
-			took, answered = max(took, a.Took), true
+			took = max(took, a.Took)
+			answered = true
 		}
 	}
 	if !answered {
@@ -53,12 +55,14 @@ func (st *stepper) learn(id evidence.VM, snap *evidence.Snapshot) {
 		}
 	}
 	if vm, ok := st.s.VMs.Get(id); ok {
-		guest, login := vm.usual.after(answers, evidence.FromGuest), vm.usualLogin
+		guest := vm.usual.after(answers, evidence.FromGuest)
+		login := vm.usualLogin
 		if snap.Login.Value.Up {
 			login = login.with(snap.Login.Value.Took)
 		}
 		if guest != vm.usual || login != vm.usualLogin {
-			vm.usual, vm.usualLogin = guest, login
+			vm.usual = guest
+			vm.usualLogin = login
 			st.setVM(id, vm, false)
 		}
 	}
@@ -73,7 +77,8 @@ func (st *stepper) lengthen(i *Incident, q *evidence.Query) {
 		guest = max(guest, lateBy(answers, evidence.FromGuest, len(snap.Views)))
 		hosts = max(hosts, lateBy(answers, evidence.FromHosts, len(snap.Views)))
 	}
-	guest, hosts = min(timeoutFactor*guest, maxExtraTimeout), min(timeoutFactor*hosts, maxExtraTimeout)
+	guest = min(timeoutFactor*guest, maxExtraTimeout)
+	hosts = min(timeoutFactor*hosts, maxExtraTimeout)
 	forSilence := st.s.exporterTimeouts.machine - q.Timeout
 	if i.class().Silent {
 		guest = min(guest, forSilence)
@@ -81,7 +86,8 @@ func (st *stepper) lengthen(i *Incident, q *evidence.Query) {
 	if i.class().NodeLost {
 		hosts = min(hosts, forSilence)
 	}
-	q.ExtraGuestTimeout, q.ExtraTimeout = max(q.ExtraGuestTimeout, guest), max(q.ExtraTimeout, hosts)
+	q.ExtraGuestTimeout = max(q.ExtraGuestTimeout, guest)
+	q.ExtraTimeout = max(q.ExtraTimeout, hosts)
 }
 
 // lateBy is how long a snapshot waited in vain for a source that had accepted the connection; 0 if none was late. Late views count only if
@@ -89,11 +95,13 @@ func (st *stepper) lengthen(i *Incident, q *evidence.Query) {
 func lateBy(answers []evidence.Answer, from evidence.Source, nodes int) (waited time.Duration) {
 	var views []time.Duration
 	for _, a := range answers {
-		switch took := max(a.Took, confirmTimeout); {
-		case !a.Late() || a.Field.Source() != from:
-		case a.Field == evidence.FieldViews:
+		if !a.Late() || a.Field.Source() != from {
+			continue
+		}
+		took := max(a.Took, confirmTimeout)
+		if a.Field == evidence.FieldViews {
 			views = append(views, took)
-		default:
+		} else {
 			waited = max(waited, took)
 		}
 	}

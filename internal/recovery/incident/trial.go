@@ -105,36 +105,45 @@ func (s *State) Trials(id evidence.VM, now time.Time) []evidence.Trial {
 	vm, ok := s.inventory(id)
 	st := &stepper{s: *s, now: now}
 	owner := st.owner(&Incident{Subject: evidence.Subject{VM: id}})
-	if !ok || owner == "" || s.busy(id) || s.VMs.of(id).Identity.Binding.VMID == "" {
+	located := owner != "" && s.VMs.of(id).Identity.Binding.VMID != ""
+	if !ok || !located || s.busy(id) {
 		return nil
 	}
-	cl, seen := s.Config.Cluster(id.Cluster), s.Clusters[id.Cluster].Seen
+	cluster := s.Config.Cluster(id.Cluster)
+	acts := cluster.Mode != config.Observe && s.policy(vm).Acts()
 	due := func(node string, retry time.Duration) bool {
-		t, wait := s.triedOn(id, node, now), tryEvery
-		if t.troubled(cl.Mode != config.Observe && s.policy(vm).Acts()) {
+		last := s.triedOn(id, node, now)
+		if node == owner && len(last.timings) == 0 {
+			return true // its final checks were not timed yet
+		}
+		wait := tryEvery
+		if last.troubled(acts) {
 			wait = retry
 		}
-		if t.by != id {
+		if last.by != id {
 			wait += tryInstead
 		}
-		return now.Sub(t.at) >= wait || node == owner && len(t.timings) == 0
+		return now.Sub(last.at) >= wait
 	}
 	var list []evidence.Trial
-	if instance := instancesOf(vm)[0]; vm.Guest.Address != "" && due("", retryGuest) {
+	if vm.Guest.Address != "" && due("", retryGuest) {
+		instance := instancesOf(vm)[0]
 		if instance == evidence.NoInstance && len(vm.Services) > 0 {
 			instance = vm.Services[0].Name
 		}
 		list = append(list, st.trial(plannedOf(id, vm, instance), "", owner, ""))
 	}
-	subject, all := plannedOf(id, vm, evidence.NoInstance), seen.Answers == len(cl.Nodes) // a silent node would delay the check
-	for n, node := range cl.Nodes {
+	subject := plannedOf(id, vm, evidence.NoInstance)
+	allAnswer := s.Clusters[id.Cluster].Seen.Answers == len(cluster.Nodes) // a silent node would delay the check
+	for n, node := range cluster.Nodes {
 		switch {
 		case !due(node.Name, retryNode):
-		case node.Name == owner && all:
-			list = append(list, st.trial(subject, owner, owner, cl.Nodes[(n+1)%len(cl.Nodes)].Name))
+		case node.Name == owner && allAnswer:
+			next := cluster.Nodes[(n+1)%len(cluster.Nodes)]
+			list = append(list, st.trial(subject, owner, owner, next.Name))
 		case node.Name == owner:
 			list = append(list, st.trial(subject, owner, owner, owner))
-		case all && !s.hosts(id.Cluster, node.Name): // a move may go there
+		case allAnswer && !s.hosts(id.Cluster, node.Name): // a move may go there
 			list = append(list, st.trial(subject, node.Name, owner, ""))
 		}
 	}
@@ -153,107 +162,126 @@ func (s *State) hosts(cluster, node string) bool {
 // trial is that of a node or, without one, of the subject's guest. other is the second node that the final checks on the owner ask.
 func (st *stepper) trial(subject evidence.Subject, node, owner, other string) evidence.Trial {
 	i := &Incident{Subject: subject, OpenedAt: st.now, Alert: Alert{StartsAt: st.now}}
-	t := evidence.Trial{VM: subject.VM, Node: node, Account: st.s.account(subject.Cluster, evidence.ControlVMs)}
+	trial := evidence.Trial{VM: subject.VM, Node: node, Account: st.s.account(subject.Cluster, evidence.ControlVMs)}
 	from := evidence.FromHosts
 	var commands []remedy.Command
 	switch {
 	case node == owner:
 		commands = []remedy.Command{{Method: remedy.ResetSystem, Node: owner}, {Method: remedy.MoveGroup, Node: other}}
 	case node == "":
-		from, t.Account = evidence.FromGuest, st.s.account(subject.Cluster, evidence.ControlServices)
+		from = evidence.FromGuest
+		trial.Account = st.s.account(subject.Cluster, evidence.ControlServices)
 		start := remedy.Command{Method: remedy.StartService, Instance: subject.Instance, OfService: subject.Fault.OfService()}
-		if start.Service = st.serviceOf(i, start); start.Service != "" {
+		start.Service = st.serviceOf(i, start)
+		if start.Service != "" {
 			commands = append(commands, start)
 		}
 		if start.Service != "" && !start.OfService {
 			commands = append(commands, remedy.Command{Method: remedy.TerminateProcess, Instance: subject.Instance, PID: systemProcess})
 		}
 	}
-	for _, c := range commands {
-		q := st.finalQuery(i, &CommandRecord{Command: c, Owner: owner})
-		q.Fields = slices.DeleteFunc(q.Fields, func(f evidence.Field) bool { return f.Source() != from })
-		if other != "" && !slices.Contains(q.Nodes, other) {
-			q.Nodes = append(q.Nodes, other)
+	for _, command := range commands {
+		query := st.finalQuery(i, &CommandRecord{Command: command, Owner: owner})
+		query.Fields = slices.DeleteFunc(query.Fields, func(f evidence.Field) bool { return f.Source() != from })
+		if other != "" && !slices.Contains(query.Nodes, other) {
+			query.Nodes = append(query.Nodes, other)
 		}
 		// A real final check gets this long after some tries.
-		q.ExtraTimeout, q.ExtraGuestTimeout = maxFinalReading-q.Timeout, maxFinalReading-q.Timeout
-		t.Queries = append(t.Queries, q)
+		query.ExtraTimeout = maxFinalReading - query.Timeout
+		query.ExtraGuestTimeout = maxFinalReading - query.Timeout
+		trial.Queries = append(trial.Queries, query)
 	}
-	q := st.newQuery(i)
-	q.Fields, q.Via, q.AsOperator, q.Timeout = []evidence.Field{evidence.FieldRights}, node, true, rightsTimeout
-	t.Queries = append(t.Queries, q)
-	return t
+	query := st.newQuery(i)
+	query.Fields = []evidence.Field{evidence.FieldRights}
+	query.Via = node
+	query.AsOperator = true
+	query.Timeout = rightsTimeout
+	trial.Queries = append(trial.Queries, query)
+	return trial
 }
 
 // commandOf is the command whose final check a query of a trial is, as far as the rule about ages needs it. ok is false for the rights.
 func commandOf(q evidence.Query, snap *evidence.Snapshot) (c remedy.Command, ok bool) {
-	method, ok := map[evidence.Field]remedy.Method{
-		evidence.FieldService: remedy.StartService, evidence.FieldProcess: remedy.TerminateProcess,
-		evidence.FieldHost: remedy.ResetSystem, evidence.FieldViews: remedy.MoveGroup,
-	}[q.Last]
+	byLastReading := map[evidence.Field]remedy.Method{
+		evidence.FieldService: remedy.StartService,
+		evidence.FieldProcess: remedy.TerminateProcess,
+		evidence.FieldHost:    remedy.ResetSystem,
+		evidence.FieldViews:   remedy.MoveGroup,
+	}
+	method, ok := byLastReading[q.Last]
 	return remedy.Command{Method: method, Node: q.Via, Service: snap.Service.Value.Name}, ok
 }
 
 // trialDone keeps the result of a trial.
-func (st *stepper) trialDone(t evidence.Trial) {
-	vm, ok := st.s.inventory(t.VM)
-	if !ok || len(t.Snapshots) == 0 {
+func (st *stepper) trialDone(trial evidence.Trial) {
+	vm, ok := st.s.inventory(trial.VM)
+	if !ok || len(trial.Snapshots) == 0 {
 		return
 	}
-	result := st.s.triedOn(t.VM, t.Node, st.now) // it keeps the rights of a machine that has become silent
-	result.at, result.by, result.account, result.timings = st.now, t.VM, t.Account, map[evidence.Right]guard.Timing{}
-	machine := t.Node
+	result := st.s.triedOn(trial.VM, trial.Node, st.now) // it keeps the rights of a machine that has become silent
+	result.at = st.now
+	result.by = trial.VM
+	result.account = trial.Account
+	result.timings = map[evidence.Right]guard.Timing{}
+	machine := trial.Node
 	if machine == "" {
-		machine = t.VM.Name
+		machine = trial.VM.Name
 	}
 	var timing guard.Timing
-	for n, q := range t.Queries {
-		snap := &t.Snapshots[min(n, len(t.Snapshots)-1)]
-		cmd, final := commandOf(q, snap)
-		if g, _, ok := snap.Group(vm.GroupName()); ok && g.Owner != t.Node {
+	for n, query := range trial.Queries {
+		snap := &trial.Snapshots[min(n, len(trial.Snapshots)-1)]
+		cmd, isFinalCheck := commandOf(query, snap)
+		if g, _, ok := snap.Group(vm.GroupName()); ok && g.Owner != trial.Node {
 			return // the VM has moved meanwhile
 		}
-		switch read := n < len(t.Snapshots); {
-		case final && read:
-			st.learn(t.VM, snap)
-			timing = guard.Time(snap, cmd, machine)
-			fallthrough
-		case final:
-			result.timings[cmd.Method.Right()] = timing
-		case read:
-			result.rights = snap.Rights
+		asked := n < len(trial.Snapshots)
+		if !isFinalCheck {
+			if asked {
+				result.rights = snap.Rights
+			}
+			continue
 		}
+		if asked {
+			st.learn(trial.VM, snap)
+			timing = guard.Time(snap, cmd, machine)
+		}
+		// A trial ends at the first query that meets silence. The final checks that were not asked get that query's timing.
+		result.timings[cmd.Method.Right()] = timing
 	}
-	if t.Node == "" {
-		known := *st.s.VMs.of(t.VM)
+	if trial.Node == "" {
+		known := *st.s.VMs.of(trial.VM)
 		known.tried = result
-		st.setVM(t.VM, known, false)
+		st.setVM(trial.VM, known, false)
 	} else {
-		c := st.s.Clusters[t.VM.Cluster]
+		cluster := st.s.Clusters[trial.VM.Cluster]
 		nodes := map[string]tried{}
-		maps.Copy(nodes, c.tried)
-		nodes[t.Node], c.tried = result, nodes
-		st.setCluster(t.VM.Cluster, c, false)
+		maps.Copy(nodes, cluster.tried)
+		nodes[trial.Node] = result
+		cluster.tried = nodes
+		st.setCluster(trial.VM.Cluster, cluster, false)
 	}
-	st.rightsRead(t.VM.Cluster, machine, result)
+	st.rightsRead(trial.VM.Cluster, machine, result)
 }
 
 // wouldLeave says whether the commands of a rung would leave, and be allowed.
 func (st *stepper) wouldLeave(i *Incident, in *guard.Input) []guard.Verdict {
 	owner := st.owner(i)
-	guest, host := st.s.triedOn(i.VM, "", st.now), st.s.triedOn(i.VM, owner, st.now)
+	guest := st.s.triedOn(i.VM, "", st.now)
+	host := st.s.triedOn(i.VM, owner, st.now)
 	var permits []guard.Permit
 	var timings []guard.Timing
 	for _, right := range in.Rung.Rights(i.Fault) {
 		if inGuest(right) {
-			permits, timings = append(permits, st.permit(i.Cluster, i.VM.Name, right, guest)), append(timings, guest.timings[right])
+			permits = append(permits, st.permit(i.Cluster, i.VM.Name, right, guest))
+			timings = append(timings, guest.timings[right])
 			// Its final check also asks the host and the cluster, but with the reader account, and their answers may be older.
 			if t := host.timings[evidence.ControlVMs]; t.Late || !t.Tried {
 				timings = append(timings, t)
 			}
 			continue
 		}
-		permits, timings = append(permits, st.permit(i.Cluster, owner, right, host)), append(timings, host.timings[right])
+		permits = append(permits, st.permit(i.Cluster, owner, right, host))
+		timings = append(timings, host.timings[right])
 		if in.Rung.Kind() == config.OnVM && right == evidence.ControlVMs {
 			continue
 		}

@@ -22,7 +22,8 @@ func (st *stepper) healthNeeds(i *Incident, query *evidence.Query) {
 	// The diagnostics also open the connection for the health report of a SQL Server that is back. Without that connection, a
 	// later hang would need an approval (G8).
 	query.Fields = []evidence.Field{
-		evidence.FieldAlert, evidence.FieldLogin, evidence.FieldDatabases, evidence.FieldService, evidence.FieldViews, evidence.FieldHost, evidence.FieldDiagnostics,
+		evidence.FieldAlert, evidence.FieldLogin, evidence.FieldDatabases, evidence.FieldService,
+		evidence.FieldViews, evidence.FieldHost, evidence.FieldDiagnostics,
 	}
 	if m := i.lastMove(); m != nil && query.Owner == m.From {
 		query.Owner = m.To // the newest sample may be older than the move
@@ -42,37 +43,43 @@ func (st *stepper) healthNeeds(i *Incident, query *evidence.Query) {
 		query.Timeout = max(query.Timeout, st.hangTimeout(i))
 	case i.class().Starved:
 		query.Fields = append(query.Fields, evidence.FieldLoads)
-		query.Timeout, query.Loads, query.MaxAge = i.class().Timeout, []string{query.Owner}, loadAge
+		query.Timeout = i.class().Timeout
+		query.Loads = []string{query.Owner}
+		query.MaxAge = loadAge
 	}
 }
 
 // verify checks whether SQL Server is healthy. After three healthy snapshots in a row and the hold the incident is closed.
 func (st *stepper) verify(i *Incident, snap *evidence.Snapshot) {
-	h, why := st.healthOf(i, snap)
+	state, why := st.healthOf(i, snap)
 	st.progress(i, snap)
-	switch up := snap.Login.Known() && snap.Login.Value.Up && (i.begun() || i.loginProvesRecovery(snap)); {
-	case h == isHealthy || i.mutantWell():
+	loginWorks := snap.Login.Known() && snap.Login.Value.Up
+	isBack := loginWorks && (i.begun() || i.loginProvesRecovery(snap))
+	stillStarting := starting(snap) || i.boots(snap) || st.guestStarts(i, snap)
+	switch {
+	case state == isHealthy || i.mutantWell():
 		st.healthy(i)
 		return
 	case i.Phase == Verifying && i.begun() && !i.HealthyAt.IsZero():
-		st.disturbed(i, h, why)
+		st.disturbed(i, state, why)
 		return
-	case up:
+	case isBack:
 		st.unhealthy(i, why)
 		st.setPhase(i, Verifying, i.Works()+", but is not healthy yet: "+why)
-		if r := snap.Login.Value.Recovery; len(r) > 0 && !maps.Equal(r, i.Recovery) {
-			i.Recovery, i.RecoveredAt = r, st.now
+		if recovery := snap.Login.Value.Recovery; len(recovery) > 0 && !maps.Equal(recovery, i.Recovery) {
+			i.Recovery = recovery
+			i.RecoveredAt = st.now
 		}
-		st.unproven(i, h, why)
+		st.unproven(i, state, why)
 		i.Next = st.backoff(i.UnprovenSince, 2*readEvery, holdEvery)
-	case (starting(snap) || i.boots(snap) || st.guestStarts(i, snap)) && !i.hangsAgain(snap):
+	case stillStarting && !i.hangsAgain(snap):
 		st.unhealthy(i, why)
 		st.setPhase(i, Recovering, i.What()+" is starting or recovering, so Hypervigil waits: "+why)
 		st.stall(i, i.What()+" has been starting or recovering for "+display.Duration(stallLimit)+": "+why)
 		i.Next = st.backoff(i.StalledSince, readEvery, holdEvery)
 	case i.begun():
 		st.unhealthy(i, why)
-		st.gone(i, h, why)
+		st.gone(i, state, why)
 	case i.ExplainedBy != "":
 		st.unhealthy(i, why)
 		st.setPhase(i, Waiting, i.What()+" is not healthy any more. Another fault causes this ("+i.ExplainedBy+")")
@@ -98,17 +105,18 @@ func (st *stepper) disprove(i *Incident, why string) {
 }
 
 // gone evaluates a snapshot in which SQL Server is down after our commands, before its health was proven.
-func (st *stepper) gone(i *Incident, h health, why string) {
-	again, known := guard.Returned(st.input(i))
+func (st *stepper) gone(i *Incident, state health, why string) {
+	sameFault, known := guard.Returned(st.input(i))
 	switch {
-	case again:
+	case sameFault:
 		st.relapse(i, why)
-	case h == isUnknown || !known:
+	case state == isUnknown || !known:
 		st.setPhase(i, Verifying, "Waiting until the health of "+i.What()+" can be read: "+why+".")
 		st.unproven(i, isUnknown, why)
 		i.Next = st.backoff(i.UnprovenSince, 2*readEvery, holdEvery)
 	default:
-		if st.lasted(&i.StalledSince) >= relapseLimit {
+		down := st.lasted(&i.StalledSince)
+		if down >= relapseLimit {
 			st.leave(i, "another fault of "+i.What()+" began after the commands: "+why)
 		}
 	}
@@ -117,28 +125,28 @@ func (st *stepper) gone(i *Incident, h health, why string) {
 // disturbed evaluates an unhealthy snapshot after our commands had recovered SQL Server and its health was proven. Only the same
 // fault is a relapse, unless the hold ended while the receiver was down. A failed reading extends the hold for a while. Any
 // other fault has its own alert, incident and limits.
-func (st *stepper) disturbed(i *Incident, h health, why string) {
+func (st *stepper) disturbed(i *Incident, state health, why string) {
 	i.Healthy = 0
 	i.Next = st.now.Add(readEvery)
 	vm, _ := st.s.inventory(i.VM)
-	over := i.HealthyAt.Add(st.s.policy(vm).Limits.Hold)
-	again, known := guard.Returned(st.input(i))
-	if again && st.s.Started.Before(over) {
+	holdEnd := i.HealthyAt.Add(st.s.policy(vm).Limits.Hold)
+	sameFault, known := guard.Returned(st.input(i))
+	if sameFault && st.s.Started.Before(holdEnd) {
 		st.relapse(i, why)
 		return
 	}
-	if h == isUnknown || !known {
-		over = over.Add(stallLimit)
+	if state == isUnknown || !known {
+		holdEnd = holdEnd.Add(stallLimit)
 	}
-	if st.now.Before(over) {
+	if st.now.Before(holdEnd) {
 		st.setPhase(i, Verifying, fmt.Sprintf("%s was healthy at %s UTC. Since then: %s", i.What(), i.HealthyAt.UTC().Format("15:04:05"), why))
-		i.Next = st.now.Add(min(holdEvery, max(over.Sub(st.now), readEvery/4)))
+		i.Next = st.now.Add(min(holdEvery, max(holdEnd.Sub(st.now), readEvery/4)))
 		return
 	}
 	st.close(i)
 	i.Summary += " Since then: " + why + "."
 	subject := i.alerted()
-	open := st.openOf(i.VM, func(j *Incident) bool { return j.alertedBy(subject) })
+	open := st.openOf(i.VM, func(other *Incident) bool { return other.alertedBy(subject) })
 	// The clock of Prometheus may be behind ours, so that it also counts when the alert arrived.
 	newer := i.EndUnknown || i.Alert.StartsAt.After(i.HealthyAt) || i.Alert.FirstAt.After(i.HealthyAt)
 	if i.Alert.Firing && newer && len(open) == 0 {
@@ -153,7 +161,8 @@ func (st *stepper) relapse(i *Incident, why string) {
 	if i.Fault.OfService() && i.Snapshots[len(i.Snapshots)-1].Service.Value.State == wmi.ServiceRunning { // it may be warming up again
 		limit = max(limit, st.timePolicy(i).HealthCheckTimeout)
 	}
-	if st.lasted(&i.StalledSince) < limit {
+	down := st.lasted(&i.StalledSince)
+	if down < limit {
 		return
 	}
 	i.HealthyAt = time.Time{}
@@ -177,21 +186,23 @@ func (st *stepper) leave(i *Incident, why string) {
 
 // unproven calls an operator if SQL Server accepts logins but is not as before. While nothing waits for this incident, it
 // waits for an alert that is still active without a limit: the exporter may see what the receiver does not.
-func (st *stepper) unproven(i *Incident, h health, why string) {
+func (st *stepper) unproven(i *Incident, state health, why string) {
 	i.StalledSince = time.Time{}
-	if st.lasted(&i.UnprovenSince) <= stallLimit {
+	lasted := st.lasted(&i.UnprovenSince)
+	if lasted <= stallLimit {
 		return
 	}
 	// While databases recover, an operator is only called when their progress ends. A start has a limit, and a reading that fails now and then
 	// must not begin that time again.
 	last := i.lastIssued()
-	overdue := !i.Snapshots[len(i.Snapshots)-1].Login.Value.Up && last != nil && st.now.Sub(last.Issued) > longestWork
+	loginWorks := i.Snapshots[len(i.Snapshots)-1].Login.Value.Up
+	overdue := !loginWorks && last != nil && st.now.Sub(last.Issued) > longestWork
 	if st.now.Sub(i.RecoveredAt) <= stallLimit && !overdue {
 		i.recovers(true)
 		return
 	}
 	switch {
-	case h == isUnknown && i.begun(): // not a failure of the commands
+	case state == isUnknown && i.begun(): // not a failure of the commands
 		st.leave(i, "cannot read whether "+i.What()+" is healthy after the commands, for "+display.Duration(stallLimit)+": "+why)
 	case i.begun() || !i.stands():
 		st.giveUp(i, i.Works()+", but was not healthy for "+display.Duration(stallLimit)+": "+why)
@@ -200,8 +211,8 @@ func (st *stepper) unproven(i *Incident, h health, why string) {
 
 // recovers sets whether an attempt only waits for a long recovery. Other VMs of the cluster do not wait for that (G16).
 func (i *Incident) recovers(yes bool) {
-	if a := i.attempt(); a != nil {
-		a.Recovering = yes
+	if attempt := i.attempt(); attempt != nil {
+		attempt.Recovering = yes
 	}
 }
 
@@ -219,42 +230,48 @@ func (st *stepper) lasted(since *time.Time) time.Duration {
 
 // stall calls an operator if there is no more progress.
 func (st *stepper) stall(i *Incident, why string) {
-	if lasted := st.lasted(&i.StalledSince); lasted > stallLimit && !st.progresses(i, lasted, stallLimit) {
-		i.tookLong()
-		st.giveUp(i, why)
+	lasted := st.lasted(&i.StalledSince)
+	if lasted <= stallLimit {
+		return
 	}
+	if st.progresses(i, lasted, stallLimit) {
+		return
+	}
+	i.tookLong()
+	st.giveUp(i, why)
 }
 
 // boots reports whether a snapshot shows a guest that our command restarted and that may still be booting. A service with
 // delayed start is stopped until then, and at first the guest does not answer at all.
-func (i *Incident) boots(r *evidence.Snapshot) bool {
-	vm := r.Host.Value
-	return i.booted() && r.Host.Known() && vm.State == wmi.VMRunning && vm.Uptime < remedy.VMTimeout
+func (i *Incident) boots(snap *evidence.Snapshot) bool {
+	vm := snap.Host.Value
+	vmRuns := snap.Host.Known() && vm.State == wmi.VMRunning
+	return i.booted() && vmRuns && vm.Uptime < remedy.VMTimeout
 }
 
 // hangsAgain reports whether a SQL Server hangs that had recovered from a hang without a command of ours, or that was only
 // moved by hand. It looks like one that is starting; G8 distinguishes them by the age of the process.
-func (i *Incident) hangsAgain(r *evidence.Snapshot) bool {
+func (i *Incident) hangsAgain(snap *evidence.Snapshot) bool {
 	if i.Fault.OfService() {
-		return !i.begun() && i.ByHand == nil && r.Service.Value.State == wmi.ServiceRunning
+		return !i.begun() && i.ByHand == nil && snap.Service.Value.State == wmi.ServiceRunning
 	}
 	restarted := !i.class().Hangs || i.begun()
 	if i.ByHand != nil {
 		restarted = i.lastMove() == nil
 	}
-	return !restarted && guard.Hung(r)
+	return !restarted && guard.Hung(snap)
 }
 
 // starting reports whether a snapshot shows a SQL Server that is starting.
-func starting(r *evidence.Snapshot) bool {
-	if !r.Service.Known() {
+func starting(snap *evidence.Snapshot) bool {
+	if !snap.Service.Known() {
 		return false
 	}
-	switch r.Service.Value.State {
+	switch snap.Service.Value.State {
 	case wmi.ServiceStartPending:
 		return true
 	case wmi.ServiceRunning:
-		return r.Login.Known() && !r.Login.Value.Up
+		return snap.Login.Known() && !snap.Login.Value.Up
 	case wmi.ServiceStopped, wmi.ServiceStopPending, wmi.ServiceContinuePending, wmi.ServicePausePending,
 		wmi.ServicePaused, wmi.ServiceUnknown:
 	}
@@ -268,7 +285,8 @@ func (st *stepper) healthy(i *Incident) {
 		i.HealthyAt = time.Time{}
 	}
 	i.Healthy++
-	i.StalledSince, i.UnprovenSince = time.Time{}, time.Time{}
+	i.StalledSince = time.Time{}
+	i.UnprovenSince = time.Time{}
 	i.recovers(false)
 	i.Next = st.now.Add(readEvery)
 	if i.Phase != Escalated && i.HealthyAt.IsZero() {
@@ -285,34 +303,40 @@ func (st *stepper) healthy(i *Incident) {
 	if i.HealthyAt.IsZero() {
 		st.helpedLate(i)
 		st.loggedOn(i)
-	}
-	if i.HealthyAt.IsZero() && st.bringBack(i) {
-		return
-	}
-	if i.HealthyAt.IsZero() {
-		// The reading may have taken a while, and SQL Server may have failed again since it began: that alert belongs to a new fault.
-		i.HealthyAt, i.EndUnknown, i.Rejected = i.Snapshots[len(i.Snapshots)-1].Started, false, nil
-		i.endAttempt(st.now, i.begun())
-		if i.Fault.OfService() && !st.s.busy(i.VM) { // a recovery of SQL Server only starts the dependent services that its baseline has
-			st.emit(VerifyIdentity{VM: i.VM})
+		startsPlanned := st.bringBack(i)
+		if startsPlanned {
+			return
 		}
-		proof := "logins work, no database is worse than before,"
-		if i.Fault.OfService() {
-			proof = i.Works() + ","
-		}
-		st.timeline(i, "healthy", fmt.Sprintf("%d healthy readings in a row: %s and the alert is over", i.Healthy, proof))
-		if i.Phase != Escalated && hold > 0 {
-			st.setPhase(i, Verifying, i.What()+" is healthy again. Hypervigil watches it for "+display.Duration(hold))
-		}
+		st.beginHealthHold(i, hold)
 	}
 	if st.startFollowers(i) {
 		return
 	}
-	if over := i.HealthyAt.Add(hold); st.now.Before(over) {
-		i.Next = st.now.Add(min(holdEvery, max(over.Sub(st.now), readEvery/4)))
+	if holdEnd := i.HealthyAt.Add(hold); st.now.Before(holdEnd) {
+		i.Next = st.now.Add(min(holdEvery, max(holdEnd.Sub(st.now), readEvery/4)))
 		return
 	}
 	st.close(i)
+}
+
+// beginHealthHold notes that the health is proven, which ends the attempt. The incident stays open for the hold.
+func (st *stepper) beginHealthHold(i *Incident, hold time.Duration) {
+	// The reading may have taken a while, and SQL Server may have failed again since it began: that alert belongs to a new fault.
+	i.HealthyAt = i.Snapshots[len(i.Snapshots)-1].Started
+	i.EndUnknown = false
+	i.Rejected = nil
+	i.endAttempt(st.now, i.begun())
+	if i.Fault.OfService() && !st.s.busy(i.VM) { // a recovery of SQL Server only starts the dependent services that its baseline has
+		st.emit(VerifyIdentity{VM: i.VM})
+	}
+	proof := "logins work, no database is worse than before,"
+	if i.Fault.OfService() {
+		proof = i.Works() + ","
+	}
+	st.timeline(i, "healthy", fmt.Sprintf("%d healthy readings in a row: %s and the alert is over", i.Healthy, proof))
+	if i.Phase != Escalated && hold > 0 {
+		st.setPhase(i, Verifying, i.What()+" is healthy again. Hypervigil watches it for "+display.Duration(hold))
+	}
 }
 
 // paused sets or ends a pause.

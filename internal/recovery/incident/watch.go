@@ -23,8 +23,8 @@ func (st *stepper) watchNeeds(i *Incident, query *evidence.Query) {
 
 // watch checks whether SQL Server is healthy again, and whether the guard still blocks the rung.
 func (st *stepper) watch(i *Incident, snap *evidence.Snapshot) {
-	h, why := st.healthOf(i, snap)
-	if h == isHealthy || i.mutantWell() {
+	state, why := st.healthOf(i, snap)
+	if state == isHealthy || i.mutantWell() {
 		st.healthy(i)
 		return
 	}
@@ -34,20 +34,24 @@ func (st *stepper) watch(i *Incident, snap *evidence.Snapshot) {
 		return
 	}
 	in := st.input(i)
-	v, stopped := i.obstacle()
+	obstacle, blocked := i.obstacle()
 	if i.Phase == Escalated && i.worksAgain(snap) {
-		stopped = false // no action would follow, and the health check would call the operator again
+		blocked = false // no action would follow, and the health check would call the operator again
 	}
-	if st.classify(i, in) || (stopped && guard.WouldPass(v, in)) {
+	reclassified := st.classify(i, in)
+	if reclassified || (blocked && guard.WouldPass(obstacle, in)) {
 		st.setPhase(i, Confirming, "The reason for waiting is gone. Checking again")
-		i.Rung, i.Next = 0, st.now
+		i.Rung = 0
+		i.Next = st.now
 	}
 }
 
 // obstacle is the verdict that prevented an action. There is none after a command was sent, which ends the ladder, or after
 // an operator has acknowledged the incident or taken it over.
 func (i *Incident) obstacle() (guard.Verdict, bool) {
-	if i.begun() || i.Acked || i.TakenOver != nil || i.ExplainedBy != "" || len(i.Ladder) == 0 {
+	leftToOperator := i.Acked || i.TakenOver != nil
+	noActionOfItsOwn := i.ExplainedBy != "" || len(i.Ladder) == 0
+	if i.begun() || leftToOperator || noActionOfItsOwn {
 		return guard.Verdict{}, false
 	}
 	return guard.Decide(i.Verdicts)

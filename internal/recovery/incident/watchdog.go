@@ -21,9 +21,10 @@ func (st *stepper) watchdogReceived(labels map[string]string, firing bool) bool 
 	if !firing {
 		return true
 	}
-	silent := st.s.WatchdogMissing
-	st.s.LastWatchdog, st.s.WatchdogMissing = st.now, false
-	if silent {
+	wasEngaged := st.s.WatchdogMissing
+	st.s.LastWatchdog = st.now
+	st.s.WatchdogMissing = false
+	if wasEngaged {
 		st.emit(Delete{Key: watchdogKey})
 		st.emit(LogLine{Message: "dead-man's switch released", Keys: []any{"reason", "Watchdog arrived again"}})
 		st.wake(st.open(every))
@@ -38,7 +39,10 @@ const watchdogKey = "watchdog"
 // lastWatchdog is when the path from Prometheus was last proven, or when this process started: G29 counts from there. If the
 // switch was engaged at the start, the start proves nothing.
 func (s *State) lastWatchdog() time.Time {
-	if s.LastWatchdog.IsZero() || s.LastWatchdog.Before(s.Started) && !s.WatchdogMissing {
+	if s.LastWatchdog.IsZero() {
+		return s.Started
+	}
+	if s.LastWatchdog.Before(s.Started) && !s.WatchdogMissing {
 		return s.Started
 	}
 	return s.LastWatchdog
@@ -46,18 +50,18 @@ func (s *State) lastWatchdog() time.Time {
 
 // WatchdogAge is how long Watchdog has been missing, counted from the start if none has arrived since, and whether the dead-man's
 // switch is therefore engaged (G29), even if no step has noticed it yet.
-func (s State) WatchdogAge(now time.Time) (d time.Duration, engaged bool) {
-	d = now.Sub(s.lastWatchdog())
-	return d, s.WatchdogMissing || d > guard.MaxWatchdogAge
+func (s State) WatchdogAge(now time.Time) (age time.Duration, engaged bool) {
+	age = now.Sub(s.lastWatchdog())
+	return age, s.WatchdogMissing || age > guard.MaxWatchdogAge
 }
 
 // checkWatchdog engages the dead-man's switch if Watchdog is missing, and logs that once.
 func (st *stepper) checkWatchdog() {
-	if d := st.now.Sub(st.s.lastWatchdog()); !st.s.WatchdogMissing && d > guard.MaxWatchdogAge {
+	if age := st.now.Sub(st.s.lastWatchdog()); !st.s.WatchdogMissing && age > guard.MaxWatchdogAge {
 		st.s.WatchdogMissing = true
 		st.emit(Put{Key: watchdogKey, Value: st.s.lastWatchdog()})
 		st.emit(LogLine{Message: "dead-man's switch engaged", Keys: []any{
-			"reason", "Watchdog is missing for " + d.Round(time.Second).String() + "; every cluster is only observed until it returns",
+			"reason", "Watchdog is missing for " + age.Round(time.Second).String() + "; every cluster is only observed until it returns",
 		}})
 	}
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 )
 
-// G8 needs two answers of the guest about a hang. The early readings bring the first one, so that a late alert does not have to wait for it.
+// G8 needs two answers of the guest about a hang. The early readings bring the first one, so that a late alert does not have to
+// wait for it.
 
 // wantsWitness reports whether the next early reading asks the guest about a hang. After a crash it does not, because that would take time.
 func wantsWitness(early []*evidence.Snapshot) bool {
@@ -30,9 +31,9 @@ func hungSince(snapshots []*evidence.Snapshot) []*evidence.Snapshot {
 // lastWithWitness is the last of the snapshots, with the guest's answer from whichever of them has it.
 func lastWithWitness(snapshots []*evidence.Snapshot) *evidence.Snapshot {
 	last := *snapshots[len(snapshots)-1]
-	for _, r := range snapshots {
-		if !r.Witness.At.IsZero() {
-			last.Witness = r.Witness
+	for _, snap := range snapshots {
+		if !snap.Witness.At.IsZero() {
+			last.Witness = snap.Witness
 		}
 	}
 	return &last

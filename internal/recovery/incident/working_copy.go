@@ -69,7 +69,8 @@ func (st *stepper) incident(id string) (*Incident, bool) {
 // adopt makes a working copy. Slices whose elements are changed in place are cloned; the others are only appended to or
 // replaced.
 func (st *stepper) adopt(i Incident) *Incident {
-	i.Commands, i.Attempts = slices.Clone(i.Commands), slices.Clone(i.Attempts)
+	i.Commands = slices.Clone(i.Commands)
+	i.Attempts = slices.Clone(i.Attempts)
 	i.Timeline = slices.Clip(i.Timeline)
 	i.Snapshots = slices.Clip(i.Snapshots)
 	i.Verdicts = slices.Clip(i.Verdicts)
