@@ -164,17 +164,20 @@ func (b Bundle) size() int {
 func (b Bundle) Missing() []string {
 	var whats, whys []string
 	note := func(what string, known bool, failure dial.Reason) {
+		if known {
+			return
+		}
 		why := failure.Describe()
 		if failure == "" {
 			why = "not read"
 		}
-		switch n := len(whys) - 1; {
-		case known:
-		case n >= 0 && whys[n] == why:
-			whats[n] += ", " + what
-		default:
-			whats, whys = append(whats, what), append(whys, why)
+		last := len(whys) - 1
+		if last >= 0 && whys[last] == why {
+			whats[last] += ", " + what
+			return
 		}
+		whats = append(whats, what)
+		whys = append(whys, why)
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.Instances)) {
 		s := b.Instances[name]

@@ -52,7 +52,8 @@ func (d Diagnostics) Unhealthy() []Unhealthy {
 func (d Diagnostics) Within(level int) (longest Unhealthy, ok bool) {
 	for _, s := range d.Unhealthy() {
 		if s.Level <= level && s.Sets > longest.Sets {
-			longest, ok = s, true
+			longest = s
+			ok = true
 		}
 	}
 	return longest, ok
@@ -62,7 +63,11 @@ func (d Diagnostics) Within(level int) (longest Unhealthy, ok bool) {
 func (d Diagnostics) Clean() bool {
 	for _, name := range countedComponents() {
 		n := slices.IndexFunc(d.Components, func(c Component) bool { return c.Name == name })
-		if n < 0 || d.Components[n].State != componentClean && d.Components[n].State != componentWarning {
+		if n < 0 {
+			return false
+		}
+		state := d.Components[n].State
+		if state != componentClean && state != componentWarning {
 			return false
 		}
 	}

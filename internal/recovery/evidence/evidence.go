@@ -141,7 +141,8 @@ func (r Reading[T]) Describe() string {
 // Login is the receiver's own login to SQL Server. The reading is known if the attempt shows the state of SQL Server, even if
 // it failed; it is unknown if the cause is ours (a password, a name).
 //
-// For another service it is the result of its check, and ErrorNumber is an HTTP status. A service without a check is up while it is running.
+// For another service it is the result of its check, and ErrorNumber is an HTTP status. A service without a check is up while it is
+// running.
 type Login struct {
 	Up     bool        `json:"up"`
 	Reason dial.Reason `json:"reason,omitempty"` // why it is not up

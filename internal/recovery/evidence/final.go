@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// A final check is read in turns. The first one asks for everything at once. Windows needs very different times for its answers, so what the
-// command acts on (Query.Last) may be old when the rest has arrived. The further turns read it again. They only try to meet the limits of the
-// final check; the safety check G9 judges whether they did.
+// A final check is read in turns. The first one asks for everything at once. Windows needs very different times for its answers, so
+// what the command acts on (Query.Last) may be old when the rest has arrived. The further turns read it again. They only try to meet
+// the limits of the final check; the safety check G9 judges whether they did.
 
 const (
 	// MaxTurns is the number of turns after which a final check is judged as it is.
@@ -31,14 +31,25 @@ func (q Query) Again(s *Snapshot, now time.Time) (next Query, ok bool) {
 	var quickest time.Duration // for all of quick
 	outdated := false          // one of slow is too old already
 	for _, a := range others {
-		switch age := now.Sub(a.End()); {
-		case a.Took < lastFor && age > quickFor:
-			quick, quickest = append(quick, a), max(quickest, a.Took)
-		case a.Took >= lastFor && age+last.Took+quickFor > q.OthersFor:
-			slow, outdated = append(slow, a), outdated || age+lastFor > q.OthersFor
+		age := now.Sub(a.End())
+		if a.Took < lastFor {
+			if age > quickFor {
+				quick = append(quick, a)
+				quickest = max(quickest, a.Took)
+			}
+			continue
+		}
+		tooOldAfterTurn := age+last.Took+quickFor > q.OthersFor
+		if !tooOldAfterTurn {
+			continue
+		}
+		slow = append(slow, a)
+		if age+lastFor > q.OthersFor {
+			outdated = true
 		}
 	}
-	if outdated || now.Sub(last.End())+quickest > lastFor {
+	lastTooOld := now.Sub(last.End())+quickest > lastFor
+	if outdated || lastTooOld {
 		return q.only(append(slow, last)), true
 	}
 	return q.only(quick), len(quick) > 0
@@ -80,13 +91,18 @@ func (q Query) Parts(turn Query, s *Snapshot) []Part {
 
 // has reports whether a turn reads an answer again.
 func (q Query) has(a Answer) bool {
-	return slices.Contains(q.Fields, a.Field) && (a.Field != FieldViews || slices.Contains(q.Nodes, a.Node))
+	if !slices.Contains(q.Fields, a.Field) {
+		return false
+	}
+	return a.Field != FieldViews || slices.Contains(q.Nodes, a.Node)
 }
 
 // only is the query for these readings alone.
 func (q Query) only(answers []Answer) Query {
 	withLog := slices.Contains(q.Fields, FieldEvents)
-	q.Fields, q.Nodes, q.Prepare = nil, nil, false
+	q.Fields = nil
+	q.Nodes = nil
+	q.Prepare = false
 	for _, a := range answers {
 		if !slices.Contains(q.Fields, a.Field) {
 			q.Fields = append(q.Fields, a.Field)
@@ -107,10 +123,14 @@ func (q Query) only(answers []Answer) Query {
 // A successful login is not among the others. It can only prevent a command, so that it is never too old, and nothing may replace it.
 func (s *Snapshot) Split(field Field, node string) (last Answer, others []Answer, ok bool) {
 	for _, a := range s.Answers() {
+		if !a.Known() && a.Field != FieldDiagnostics { // a missing health report is evidence as well
+			continue
+		}
+		viewOfOtherNode := a.Field == FieldViews && a.Node != node
 		switch {
-		case !a.Known() && a.Field != FieldDiagnostics: // a missing health report is evidence as well
-		case a.Field == field && (field != FieldViews || a.Node == node):
-			last, ok = a, true
+		case a.Field == field && !viewOfOtherNode:
+			last = a
+			ok = true
 		case !s.loggedIn(a):
 			others = append(others, a)
 		}
@@ -141,7 +161,8 @@ func (s *Snapshot) Update(turn Query, later Snapshot) {
 			siblings[instance] = login
 		}
 	}
-	from, to := reflect.ValueOf(&later).Elem(), reflect.ValueOf(s).Elem()
+	from := reflect.ValueOf(&later).Elem()
+	to := reflect.ValueOf(s).Elem()
 	for _, f := range turn.Fields {
 		for _, n := range fields[string(f)] {
 			to.Field(n).Set(from.Field(n))

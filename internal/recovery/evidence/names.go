@@ -29,7 +29,9 @@ func NamesOf(vm *config.VirtualMachine) Names {
 
 // Equal reports whether nothing differs.
 func (n Names) Equal(m Names) bool {
-	return n.Group == m.Group && n.VM == m.VM && n.Guest == m.Guest && maps.Equal(n.Servers, m.Servers)
+	sameNames := n.Group == m.Group && n.VM == m.VM
+	sameAddresses := n.Guest == m.Guest && maps.Equal(n.Servers, m.Servers)
+	return sameNames && sameAddresses
 }
 
 // String lists them for an operator.

@@ -172,12 +172,16 @@ func Unique(lists ...[]Field) []Field {
 
 // fields are the fields of Snapshot that each Field fills, by their names in JSON.
 var fields = func() map[string][]int {
-	also := map[string]Field{"dependent_events": FieldEvents, "stop": FieldEvents, "sibling_diagnostics": FieldSiblings}
-	also["recovery_delays_ns"] = FieldRecovery
+	also := map[string]Field{
+		"dependent_events":    FieldEvents,
+		"stop":                FieldEvents,
+		"sibling_diagnostics": FieldSiblings,
+		"recovery_delays_ns":  FieldRecovery,
+	}
 	of := map[string][]int{}
-	round := reflect.TypeFor[Snapshot]()
-	for n := range round.NumField() {
-		name, _, _ := strings.Cut(round.Field(n).Tag.Get("json"), ",")
+	snapshot := reflect.TypeFor[Snapshot]()
+	for n := range snapshot.NumField() {
+		name, _, _ := strings.Cut(snapshot.Field(n).Tag.Get("json"), ",")
 		part := cmp.Or(string(also[name]), name)
 		of[part] = append(of[part], n)
 	}
@@ -187,12 +191,13 @@ var fields = func() map[string][]int {
 // Only is the snapshot with only these readings, as if the others had not been made. Tests show a guard only what it declares,
 // because a forgotten declaration can make a guard weaker.
 func (s *Snapshot) Only(parts []Field) *Snapshot {
-	k := &Snapshot{Started: s.Started, Finished: s.Finished}
-	from, to := reflect.ValueOf(s).Elem(), reflect.ValueOf(k).Elem()
+	only := &Snapshot{Started: s.Started, Finished: s.Finished}
+	from := reflect.ValueOf(s).Elem()
+	to := reflect.ValueOf(only).Elem()
 	for _, p := range parts {
 		for _, n := range fields[string(p)] {
 			to.Field(n).Set(from.Field(n))
 		}
 	}
-	return k
+	return only
 }

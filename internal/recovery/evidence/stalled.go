@@ -92,8 +92,8 @@ func void(field reflect.Value, stalls stall.List, end time.Time) bool {
 	return spoiled
 }
 
-// Unspoiled returns a copy without the spoiled logins, so that the earlier ones stay. end is when they ended at the latest. The other readings
-// never count if they fail.
+// Unspoiled returns a copy without the spoiled logins, so that the earlier ones stay. end is when they ended at the latest. The other
+// readings never count if they fail.
 func (v VMStats) Unspoiled(stalls stall.List, end time.Time) VMStats {
 	v.Logins = maps.Clone(v.Logins)
 	maps.DeleteFunc(v.Logins, func(_ string, r Reading[Login]) bool { return r.Spoiled(stalls, end) })

@@ -43,7 +43,7 @@ const (
 func (v VMStats) Underway() Underway {
 	var u Underway
 	for instance, w := range v.Work {
-		if !w.Known() || !w.Value.Backup && !w.Value.Restore && !w.Value.Recovering {
+		if !w.Known() || !w.Value.Busy() {
 			continue
 		}
 		if u.Work == nil {
@@ -51,36 +51,53 @@ func (v VMStats) Underway() Underway {
 		}
 		u.Work[instance] = w
 	}
-	if o := v.PlannedShutdown; o.Known() && (len(o.Value.Events) > 0 || len(o.Value.Servicing) > 0 || o.Value.PendingReboot) {
-		u.PlannedShutdown = o
+	shutdown := v.PlannedShutdown.Value
+	reported := len(shutdown.Events) > 0 || len(shutdown.Servicing) > 0 || shutdown.PendingReboot
+	if v.PlannedShutdown.Known() && reported {
+		u.PlannedShutdown = v.PlannedShutdown
 	}
 	return u
 }
 
 // Covers reports whether what was remembered is still right: it says the same and is not much older.
-func (u Underway) Covers(now Underway) bool {
-	sameWork := func(a, b Reading[Work]) bool {
-		return a.Value.Backup == b.Value.Backup && a.Value.Restore == b.Value.Restore && a.Value.Recovering == b.Value.Recovering &&
-			b.At.Sub(a.At) < workRenewed
+func (u Underway) Covers(latest Underway) bool {
+	return maps.EqualFunc(u.Work, latest.Work, coversWork) && coversShutdown(u.PlannedShutdown, latest.PlannedShutdown)
+}
+
+func coversWork(remembered, latest Reading[Work]) bool {
+	if latest.At.Sub(remembered.At) >= workRenewed {
+		return false
 	}
+	was := remembered.Value
+	is := latest.Value
+	return was.Backup == is.Backup && was.Restore == is.Restore && was.Recovering == is.Recovering
+}
+
+func coversShutdown(remembered, latest Reading[wmi.PlannedShutdown]) bool {
+	if latest.At.Sub(remembered.At) >= plannedShutdownRenewed {
+		return false
+	}
+	was := remembered.Value
+	is := latest.Value
+	sameUpdates := was.PendingReboot == is.PendingReboot && slices.Equal(was.Servicing, is.Servicing)
 	sameEvent := func(a, b wmi.Event) bool { return a.ID == b.ID && a.At.Equal(b.At) }
-	was, is := u.PlannedShutdown, now.PlannedShutdown
-	return maps.EqualFunc(u.Work, now.Work, sameWork) && is.At.Sub(was.At) < plannedShutdownRenewed &&
-		was.Value.PendingReboot == is.Value.PendingReboot &&
-		slices.Equal(was.Value.Servicing, is.Value.Servicing) && slices.EqualFunc(was.Value.Events, is.Value.Events, sameEvent)
+	return sameUpdates && slices.EqualFunc(was.Events, is.Events, sameEvent)
 }
 
 // Counted adds a reading of the disks. A failed one leaves the earlier one with its age, because it does not show that
 // nothing was written.
 func (v VMStats) Counted(disks Reading[wmi.DiskIO]) VMStats {
-	switch before := v.Disks; {
-	case !disks.Known() && before.Known():
+	before := v.Disks
+	if !disks.Known() && before.Known() {
+		return v
+	}
+	v.Disks = disks
+	unchanged := before.Known() && before.Value.Host == disks.Value.Host && maps.Equal(before.Value.Disks, disks.Value.Disks)
+	switch {
 	case !disks.Known():
-		v.Disks, v.StillSince = disks, time.Time{}
-	case before.Known() && before.Value.Host == disks.Value.Host && maps.Equal(before.Value.Disks, disks.Value.Disks):
-		v.Disks = disks
-	default:
-		v.Disks, v.StillSince = disks, disks.At
+		v.StillSince = time.Time{}
+	case !unchanged:
+		v.StillSince = disks.At
 	}
 	return v
 }
@@ -117,6 +134,9 @@ type Work struct {
 
 // Client is who is connected to SQL Server. The client itself reports host and program.
 type Client struct{ Login, Host, Program string }
+
+// Busy reports whether a backup, a restore or a recovery is running.
+func (w Work) Busy() bool { return w.Backup || w.Restore || w.Recovering }
 
 // Undo estimates how long the rollback would take: at least as long as the work did.
 func (w Work) Undo() time.Duration { return max(w.Oldest, w.RollingBack) }
