@@ -15,7 +15,8 @@ const ExitLogonFailed = 1069
 
 // NoLogon reports whether Windows refused a start because the service's account could not log on.
 func NoLogon(cmd Command, r *Result) bool {
-	return cmd.Method == StartService && r != nil && r.Answered && wmi.ServiceCode(r.Code) == wmi.ServiceLogonFailure
+	answered := r != nil && r.Answered
+	return cmd.Method == StartService && answered && wmi.ServiceCode(r.Code) == wmi.ServiceLogonFailure
 }
 
 // Logon is what the guest's log says about a failed logon of a service.

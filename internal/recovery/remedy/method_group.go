@@ -45,7 +45,10 @@ func groupParts() []evidence.Field {
 func moveGroup() MethodSpec {
 	return MethodSpec{
 		Method: MoveGroup, Target: Cluster, Within: MoveTimeout, Ends: true, Revives: true, Cancel: CancelOperation,
-		Before: []evidence.Field{evidence.FieldLogin}, After: append(groupParts(), evidence.FieldMigrated), classify: classifyGroup, effect: movedGroup,
+		Before:   []evidence.Field{evidence.FieldLogin},
+		After:    append(groupParts(), evidence.FieldMigrated),
+		classify: classifyGroup,
+		effect:   movedGroup,
 	}
 }
 
@@ -127,14 +130,21 @@ func underway(g wmi.Group) bool {
 // pending only while one of its resources is (MS-CMRP, ApiGetGroupState), and in each live migration the VM's resource is offline for a
 // quarter of a second (github.com/charlespick/hyper-v-csi, ClusteredVmState.cs).
 func between(g wmi.Group, r *evidence.Snapshot) bool {
-	return g.PersistentState && (g.State == wmi.GroupOffline || g.State == wmi.GroupPartialOnline && !runs(g, r))
+	if !g.PersistentState {
+		return false
+	}
+	vmOffline := g.State == wmi.GroupPartialOnline && !runs(g, r)
+	return g.State == wmi.GroupOffline || vmOffline
 }
 
 // runs reports whether a group is online, or partially online while its owner reports the VM as running.
 func runs(g wmi.Group, r *evidence.Snapshot) bool {
-	vm := r.Host
-	return g.State == wmi.GroupOnline || g.State == wmi.GroupPartialOnline && vm.Known() && vm.Value.State == wmi.VMRunning &&
-		vm.Value.Host == g.Owner && !vm.Value.Migrating()
+	if g.State != wmi.GroupPartialOnline {
+		return g.State == wmi.GroupOnline
+	}
+	vm := r.Host.Value
+	reportedByOwner := r.Host.Known() && vm.Host == g.Owner
+	return reportedByOwner && vm.State == wmi.VMRunning && !vm.Migrating()
 }
 
 // movedGroup is the effect of a move: the group is online on its destination. On a third node someone else moved it at the
@@ -142,7 +152,8 @@ func runs(g wmi.Group, r *evidence.Snapshot) bool {
 func movedGroup(c Call, r *evidence.Snapshot) Effect {
 	e := whereMoved(c, r)
 	e.Passing = e.Failed
-	e.Interrupted = c.How == Live && e.Pending && !e.Queued && r.Host.Known() && r.Host.Value.Interrupted()
+	migrating := c.How == Live && e.Pending && !e.Queued
+	e.Interrupted = migrating && r.Host.Known() && r.Host.Value.Interrupted()
 	return e
 }
 
@@ -157,8 +168,10 @@ func whereMoved(c Call, r *evidence.Snapshot) Effect {
 			Detail: fmt.Sprintf("%s is waiting on %s, because the cluster limits simultaneous live migrations", c.Group, g.Owner),
 		}
 	case underway(g):
-		return Effect{Pending: true, Shown: true, Cause: Transient, Percent: r.Migrated.Value, Detail: fmt.Sprintf("%s is moving (owner %s)",
-			c.Group, g.Owner)}
+		return Effect{
+			Pending: true, Shown: true, Cause: Transient, Percent: r.Migrated.Value,
+			Detail: fmt.Sprintf("%s is moving (owner %s)", c.Group, g.Owner),
+		}
 	case g.Owner == c.To && runs(g, r):
 		return Effect{Done: true, Detail: fmt.Sprintf("%s is online on %s", c.Group, c.To)}
 	case g.Owner == c.To && between(g, r):
@@ -243,8 +256,9 @@ func moves(r Rung, how How, w Text) Spec {
 			return []Command{cmd}, nil
 		},
 		propose: func(cluster, group, _ string) []string {
-			return []string{fmt.Sprintf("Move-ClusterVirtualMachineRole -Name %s -MigrationType %s -Cluster %s", display.PowerShell(group), ways[how].cmdlet,
-				display.PowerShell(cluster))}
+			cmdlet := fmt.Sprintf("Move-ClusterVirtualMachineRole -Name %s -MigrationType %s -Cluster %s",
+				display.PowerShell(group), ways[how].cmdlet, display.PowerShell(cluster))
+			return []string{cmdlet}
 		},
 	}
 }
@@ -258,6 +272,7 @@ func Cancelling(c Command) (Command, bool) {
 	}
 	return Command{
 		Method: s.Cancel, VM: c.VM, Instance: c.Instance, Node: c.Node, Group: c.Group, From: c.From, To: c.To, Timeout: callTimeout,
-		Cmdlet: fmt.Sprintf("Move-ClusterVirtualMachineRole -Name %s -Cancel -Cluster %s", display.PowerShell(c.Group), display.PowerShell(c.VM.Cluster)),
+		Cmdlet: fmt.Sprintf("Move-ClusterVirtualMachineRole -Name %s -Cancel -Cluster %s",
+			display.PowerShell(c.Group), display.PowerShell(c.VM.Cluster)),
 	}, true
 }

@@ -42,6 +42,8 @@ func classifyTerminate(cmd Command, r Result) (cause Cause, why string, ok bool)
 
 // terminated is the effect of Terminate.
 func terminated(c Call, r *evidence.Snapshot) Effect {
+	service := r.Service.Value
+	serviceLeftProcess := service.ProcessID != c.PID && service.State != wmi.ServiceStopPending
 	switch {
 	case !r.Process.Known() || !r.Service.Known():
 		return Effect{Unreadable: true, Detail: "cannot read the process or its service"}
@@ -52,12 +54,14 @@ func terminated(c Call, r *evidence.Snapshot) Effect {
 		// "TerminateProcess function": "The terminated process cannot exit until all pending I/O has been completed or
 		// canceled"). Only the driver, or a restart of the guest, ends that.
 		return Effect{
-			Cause: GuestBound, Detail: fmt.Sprintf("process %d is still there: Windows cannot end it while a driver holds one of its threads", c.PID),
+			Cause:  GuestBound,
+			Detail: fmt.Sprintf("process %d is still there: Windows cannot end it while a driver holds one of its threads", c.PID),
 		}
-	case r.Service.Value.State == wmi.ServiceStopped, r.Service.Value.ProcessID != c.PID && r.Service.Value.State != wmi.ServiceStopPending:
-		return Effect{Done: true, Detail: fmt.Sprintf("process %d has ended, service %s is in state %q",
-			c.PID, r.Service.Value.Name, r.Service.Value.State)}
+	case service.State == wmi.ServiceStopped, serviceLeftProcess:
+		return Effect{Done: true, Detail: fmt.Sprintf("process %d has ended, service %s is in state %q", c.PID, service.Name, service.State)}
 	}
-	return Effect{Pending: true, Detail: fmt.Sprintf("process %d has ended, service %s is still in state %q",
-		c.PID, r.Service.Value.Name, r.Service.Value.State)}
+	return Effect{
+		Pending: true,
+		Detail:  fmt.Sprintf("process %d has ended, service %s is still in state %q", c.PID, service.Name, service.State),
+	}
 }

@@ -105,7 +105,9 @@ func classifyService(cmd Command, r Result) (cause Cause, why string, ok bool) {
 
 // serviceOf finds the command's service in a snapshot: that of its instance (own), or one that depends on it.
 func serviceOf(c Call, r *evidence.Snapshot) (s evidence.Reading[wmi.Service], own bool) {
-	if c.OfService && c.Service == c.Instance || c.Service == (&config.SQLServer{Instance: c.Instance}).ServiceName() {
+	listedService := c.OfService && c.Service == c.Instance
+	server := config.SQLServer{Instance: c.Instance}
+	if listedService || c.Service == server.ServiceName() {
 		return r.Service, true
 	}
 	s = evidence.Reading[wmi.Service]{At: r.Dependents.At, Failure: r.Dependents.Failure}
@@ -134,9 +136,11 @@ func EventsOf(cmd Command, r *evidence.Snapshot) []wmi.Event {
 // started is the effect of StartService.
 func started(c Call, r *evidence.Snapshot) Effect {
 	s, own := serviceOf(c, r)
-	works, try := "SQL Server accepts logins", "login"
+	works := "SQL Server accepts logins"
+	try := "login"
 	if c.OfService {
-		works, try = c.Service+" works", "check"
+		works = c.Service + " works"
+		try = "check"
 	}
 	if own && r.Login.Known() && r.Login.Value.Up {
 		return Effect{Done: true, Detail: works}
@@ -165,8 +169,11 @@ func started(c Call, r *evidence.Snapshot) Effect {
 	case wmi.ServiceStartPending, wmi.ServiceStopPending, wmi.ServiceContinuePending, wmi.ServicePausePending,
 		wmi.ServicePaused, wmi.ServiceUnknown:
 	}
-	return Effect{Recovering: s.Value.State == wmi.ServiceStartPending, Pending: true, Detail: fmt.Sprintf("service %s is in state %q",
-		c.Service, s.Value.State)}
+	return Effect{
+		Recovering: s.Value.State == wmi.ServiceStartPending,
+		Pending:    true,
+		Detail:     fmt.Sprintf("service %s is in state %q", c.Service, s.Value.State),
+	}
 }
 
 // stopped is the effect of StopService.

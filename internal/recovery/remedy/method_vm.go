@@ -102,15 +102,19 @@ func hyperV(code uint32) (Cause, string) {
 // newRun reports whether a snapshot shows that the VM restarted since the call was sent. OnTimeInMilliseconds counts "since the
 // machine was last turned on, reset, or restored", without the time it was paused (learn.microsoft.com, Msvm_ComputerSystem).
 // The old run is longer by the command's least run, which the final check (G9) made sure of. So no clocks are compared, and a
-// pause does not look like a restart. A run that is shorter than the old one was before the command is a new one, even if the receiver's clock
-// was set back since.
+// pause does not look like a restart. A run that is shorter than the old one was before the command is a new one, even if the
+// receiver's clock was set back since.
 func newRun(c Call, r *evidence.Snapshot) bool {
 	vm := r.Host.Value
+	if !r.Host.Known() || vm.State != wmi.VMRunning || vm.Uptime <= 0 {
+		return false
+	}
 	answered := r.Finished
 	if r.Host.Took > 0 { // a slow or dead guest keeps the snapshot open long after the host has answered
 		answered = r.Host.At.Add(r.Host.Took)
 	}
-	return r.Host.Known() && vm.State == wmi.VMRunning && vm.Uptime > 0 && vm.Uptime < max(c.Ran, answered.Sub(c.Issued)+c.leastRun()/2)
+	sinceCall := answered.Sub(c.Issued)
+	return vm.Uptime < c.Ran || vm.Uptime < sinceCall+c.leastRun()/2
 }
 
 // restarted is the effect of a reset, a reboot or an interrupt: the VM has restarted, and its heartbeat, WMI or SQL Server
@@ -128,7 +132,8 @@ func restarted(c Call, r *evidence.Snapshot) Effect {
 		return Effect{Pending: vm.State != wmi.VMOff && vm.State != wmi.VMSaved, Detail: fmt.Sprintf("the VM is %s", vm.State)}
 	case newRun(c, r):
 		up := fmt.Sprintf("the VM restarted %s ago", display.Duration(vm.Uptime.Round(time.Second)))
-		if vm.Heartbeat == wmi.HeartbeatOK || r.Guest.Known() || r.Login.Known() && r.Login.Value.Up {
+		loginWorks := r.Login.Known() && r.Login.Value.Up
+		if vm.Heartbeat == wmi.HeartbeatOK || r.Guest.Known() || loginWorks {
 			return Effect{Done: true, Detail: up + " and its guest answers"}
 		}
 		return Effect{Shown: true, Pending: true, Detail: up + ", and its guest is booting"}
@@ -139,10 +144,12 @@ func restarted(c Call, r *evidence.Snapshot) Effect {
 	switch c.Method {
 	case RebootGuest:
 		if vm.Heartbeat == wmi.HeartbeatOK {
-			e.Cause = Transient // an operator has to look at a guest that is alive and does not shut down: nothing harder follows automatically (G32)
+			// An operator has to look at a guest that is alive and does not shut down. Nothing harder follows automatically (G32).
+			e.Cause = Transient
 		}
 	case InjectNMI:
-		e.Detail += "; whether a guest writes a dump and restarts after an interrupt is its own setting (CrashControl: CrashDumpEnabled, AutoReboot)"
+		e.Detail += "; whether a guest writes a dump and restarts after an interrupt is its own setting " +
+			"(CrashControl: CrashDumpEnabled, AutoReboot)"
 	}
 	return e
 }

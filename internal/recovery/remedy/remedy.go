@@ -102,8 +102,11 @@ func (c Command) Describe() string {
 
 // Boots reports whether the command boots the guest.
 func (c Command) Boots() bool {
-	s, ok := c.Method.Spec()
-	return ok && s.Boots || c.Method == MoveGroup && (c.How == Shutdown || c.How == TurnOff)
+	if spec, ok := c.Method.Spec(); ok && spec.Boots {
+		return true
+	}
+	endsGuest := c.How == Shutdown || c.How == TurnOff
+	return c.Method == MoveGroup && endsGuest
 }
 
 // Limit is how long to wait for the effect.

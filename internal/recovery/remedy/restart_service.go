@@ -72,7 +72,8 @@ func planRestartService(c Case) ([]Command, error) {
 			return nil, fmt.Errorf("PID or creation date of the process of %s is unknown", c.Service)
 		}
 		kill := c.command(TerminateProcess, "")
-		kill.PID, kill.Created = p.Value.ID, p.Value.Created
+		kill.PID = p.Value.ID
+		kill.Created = p.Value.Created
 		kill.Cmdlet = InGuest(c.Computer, fmt.Sprintf("Stop-Process -Id %d -Force", kill.PID))
 		cmds = append(append(cmds, stops...), kill)
 	}
@@ -107,20 +108,24 @@ func (c Case) stoppedOnPurpose(service string) bool {
 		return c.mayBeStoppedOnPurpose(service)
 	}
 	events := c.Snapshot.DependentEvents[service]
-	if c.state(service) != wmi.ServiceStopped || len(events) == 0 || events[0].ID != wmi.EventStateChange {
+	if c.state(service) != wmi.ServiceStopped || len(events) == 0 {
+		return false
+	}
+	stop := events[0]
+	if stop.ID != wmi.EventStateChange {
 		return false
 	}
 	if c.runs() {
 		return true
 	}
-	end := c.Snapshot.Events.Value
-	if len(end) == 0 {
+	if len(c.Snapshot.Events.Value) == 0 {
 		return false
 	}
-	if end[0].ID == wmi.EventStateChange { // someone stopped SQL Server as well
-		return end[0].At.Sub(events[0].At) > together
+	serverEnd := c.Snapshot.Events.Value[0]
+	if serverEnd.ID == wmi.EventStateChange { // someone stopped SQL Server as well
+		return serverEnd.At.Sub(stop.At) > together
 	}
-	return !FollowsCrash(end[0], events[0])
+	return !FollowsCrash(serverEnd, stop)
 }
 
 // mayBeStoppedOnPurpose is stoppedOnPurpose without the guest's log. A dependent service that has stopped cleanly is left alone if SQL

@@ -48,7 +48,9 @@ func Shows(cmd Command, r Result) evidence.Access {
 	case evidence.ChangeCluster:
 		denied = wmi.GroupCode(r.Code) == wmi.GroupAccessDenied
 	}
-	if r.Answered && denied || dial.Reason(r.Failure) == dial.Permission {
+	methodDenied := r.Answered && denied
+	callDenied := dial.Reason(r.Failure) == dial.Permission
+	if methodDenied || callDenied {
 		return evidence.Missing
 	}
 	if _, _, ok := Classify(cmd, r); ok {

@@ -36,7 +36,16 @@ var known = specs()
 // specs lists the rungs, in the order of config.KnownRungs.
 func specs() []Spec {
 	return []Spec{
-		restartService(), shutdownRestart(), nmiRestart(), resetVM(), liveMigrate(), moveSave(), moveShutdown(), moveTurnOff(), whitePaper(), startGroup(),
+		restartService(),
+		shutdownRestart(),
+		nmiRestart(),
+		resetVM(),
+		liveMigrate(),
+		moveSave(),
+		moveShutdown(),
+		moveTurnOff(),
+		whitePaper(),
+		startGroup(),
 	}
 }
 
@@ -78,8 +87,12 @@ func (r Rung) Needs() []evidence.Field {
 // Kills reports whether the rung, used for this fault class, ends a SQL Server that may still be working. Every destructive
 // rung does, and so does a restart of SQL Server that has to end its process first. An unknown rung counts as one that does.
 func (r Rung) Kills(f evidence.Fault) bool {
-	s, ok := SpecOf(r)
-	return !ok || s.Destructive || r == RestartService && f != evidence.Service && !f.OfService()
+	spec, ok := SpecOf(r)
+	if !ok || spec.Destructive {
+		return true
+	}
+	serverRuns := f != evidence.Service && !f.OfService()
+	return r == RestartService && serverRuns
 }
 
 // Case is what a plan is made from.

@@ -27,14 +27,17 @@ func NotStarted(cmd Command, cause Cause, why string, events evidence.Reading[[]
 		return cause, why + "; the guest's event logs cannot be read for the reason: " + events.Why()
 	}
 	var reported []string
-	words := 0
+	logErrors := 0
 	for _, e := range events.Value {
-		text, permanent := "", false
+		var text string
+		var permanent bool
 		if e.Log == "Application" {
-			if words++; words > maxLogErrors {
+			logErrors++
+			if logErrors > maxLogErrors {
 				continue
 			}
-			text, permanent = fmt.Sprintf("%s logged error %d%s", e.Source, e.ID, quoted(e.Strings)), true
+			text = fmt.Sprintf("%s logged error %d%s", e.Source, e.ID, quoted(e.Strings))
+			permanent = true
 		} else {
 			text, permanent = managerSays(cmd.Service, e)
 		}
@@ -77,16 +80,26 @@ func managerSays(service string, e wmi.Event) (text string, permanent bool) {
 // winErrors are the errors that another start would meet again, by their number in winerror.h.
 func winErrors() map[string]string {
 	return map[string]string{
-		"2": "file not found", "3": "path not found", "5": "access denied",
+		"2":    "file not found",
+		"3":    "path not found",
+		"5":    "access denied",
 		"193":  "the program file is damaged or built for another architecture",
-		"1057": "the account does not exist, or its password is wrong", "1058": "the service is disabled",
+		"1057": "the account does not exist, or its password is wrong",
+		"1058": "the service is disabled",
 		"1059": "the service depends on itself through other services",
-		"1068": "a service that it depends on failed", "1069": "logon failure", "1072": "the service is being removed from the system",
+		"1068": "a service that it depends on failed",
+		"1069": "logon failure",
+		"1072": "the service is being removed from the system",
 		"1075": "a service that it depends on is missing",
-		"1079": "the account differs from that of other services in the same process", "1083": "the program file does not contain the service",
+		"1079": "the account differs from that of other services in the same process",
+		"1083": "the program file does not contain the service",
 		"1297": "the account lacks a required privilege",
-		"1326": "wrong user name or password", "1330": "the password has expired", "1331": "the account is disabled",
-		"1385": "the account may not log on as a service", "1793": "the account has expired", "1907": "the password must be changed",
+		"1326": "wrong user name or password",
+		"1330": "the password has expired",
+		"1331": "the account is disabled",
+		"1385": "the account may not log on as a service",
+		"1793": "the account has expired",
+		"1907": "the password must be changed",
 		"1909": "the account is locked out",
 	}
 }

@@ -20,10 +20,17 @@ func (o *Older) Line(b []byte) ([]byte, error) {
 	if err := o.player.play(b); err != nil {
 		return nil, err
 	}
+	if o.player.lost || !o.player.began {
+		return b, nil // nothing is translated before the first checkpoint, or from a damaged line to the next one
+	}
 	var l line
 	var event struct{ Type string }
-	if json.Unmarshal(b, &l) != nil || l.Event != nil && json.Unmarshal(l.Event, &event) != nil || o.player.lost || !o.player.began {
-		return b, nil // a damaged line, up to the next checkpoint
+	err := json.Unmarshal(b, &l)
+	if err == nil && l.Event != nil {
+		err = json.Unmarshal(l.Event, &event)
+	}
+	if err != nil {
+		return b, nil // this line is damaged
 	}
 	at := o.player.report.To
 	switch event.Type {

@@ -53,8 +53,9 @@ type Decision struct {
 
 // same reports whether two decisions mean the same.
 func (d Decision) same(o Decision) bool {
-	return d.Phase == o.Phase && d.HealedBy == o.HealedBy && d.Guard == o.Guard && d.Outcome == o.Outcome && d.Reason == o.Reason &&
-		slices.Equal(d.Does, o.Does)
+	sameState := d.Phase == o.Phase && d.HealedBy == o.HealedBy
+	sameVerdict := d.Guard == o.Guard && d.Outcome == o.Outcome && d.Reason == o.Reason
+	return sameState && sameVerdict && slices.Equal(d.Does, o.Does)
 }
 
 // String says it in a line.
@@ -89,7 +90,8 @@ func decisions(after incident.State, effects []incident.Effect) []Decision {
 			}
 		case incident.Read:
 			d := of(e.Incident)
-			d.Does, d.Queries = append(d.Does, "read to "+string(e.Purpose)), append(d.Queries, e.QueryID)
+			d.Does = append(d.Does, "read to "+string(e.Purpose))
+			d.Queries = append(d.Queries, e.QueryID)
 		case incident.Order:
 			d := of(e.Incident)
 			d.Does = append(d.Does, strings.TrimSpace("send "+string(e.Command.Method)+" "+e.Command.What()))
@@ -102,9 +104,14 @@ func decisions(after incident.State, effects []incident.Effect) []Decision {
 		if !ok {
 			continue
 		}
-		d.Subject, d.Phase, d.HealedBy, d.Summary = i.Subject, i.Phase, i.HealedBy, i.Summary
+		d.Subject = i.Subject
+		d.Phase = i.Phase
+		d.HealedBy = i.HealedBy
+		d.Summary = i.Summary
 		if v, stopped := guard.Decide(i.Verdicts); stopped {
-			d.Guard, d.Outcome, d.Reason = v.Guard, v.Outcome, v.Reason
+			d.Guard = v.Guard
+			d.Outcome = v.Outcome
+			d.Reason = v.Reason
 		}
 		list = append(list, d)
 	}
@@ -218,7 +225,10 @@ func (p *player) play(b []byte) error {
 		if err != nil {
 			return err
 		}
-		p.state, p.began, p.lost, p.queries = s, true, false, map[uint64]uint64{}
+		p.state = s
+		p.began = true
+		p.lost = false
+		p.queries = map[uint64]uint64{}
 		p.finalChecks = map[string]incident.Read{}
 		return nil
 	}
@@ -269,7 +279,8 @@ func (p *player) compare(at time.Time, recorded, replayed []Decision) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(all)) {
-		was, is := all[id][0], all[id][1]
+		was := all[id][0]
+		is := all[id][1]
 		if was != nil {
 			p.last[id] = *was
 			if reported {
@@ -277,12 +288,14 @@ func (p *player) compare(at time.Time, recorded, replayed []Decision) {
 				p.seen[id] = true
 			}
 		}
-		if was != nil && is != nil {
+		decidedBoth := was != nil && is != nil
+		if decidedBoth {
 			for n := range min(len(was.Queries), len(is.Queries)) {
 				p.queries[was.Queries[n]] = is.Queries[n]
 			}
 		}
-		if p.differs[id] || was != nil && is != nil && was.same(*is) {
+		unchanged := decidedBoth && was.same(*is)
+		if unchanged || p.differs[id] {
 			continue
 		}
 		subject := cmp.Or(was, is).Subject
