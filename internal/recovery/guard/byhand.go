@@ -98,7 +98,8 @@ func (in *Input) despite() Hint {
 		return Hint{Text: "to act without waiting, recover the VM yourself"}
 	}
 	command := display.Program + " run " + string(in.Rung) + " " + display.Shell(in.Subject.VM.String())
-	if in.Rung == remedy.RestartService && (len(in.Instances) > 1 || in.ofService()) {
+	needsInstance := len(in.Instances) > 1 || in.ofService()
+	if in.Rung == remedy.RestartService && needsInstance {
 		command += " --instance " + display.Shell(in.Subject.Instance)
 	}
 	return Hint{overrides, command + " --reason REASON"}

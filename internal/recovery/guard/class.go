@@ -110,8 +110,17 @@ var classes []FaultClass
 // The list cannot be the value of the variable: the functions of the classes look at it.
 func init() {
 	classes = []FaultClass{
-		serviceClass(), hangClass(), internalClass(), guestClass(), networkClass(), resourceClass(), hostClass(), storageClass(), databaseClass(),
-		windowsServiceClass(), windowsServiceHangClass(),
+		serviceClass(),
+		hangClass(),
+		internalClass(),
+		guestClass(),
+		networkClass(),
+		resourceClass(),
+		hostClass(),
+		storageClass(),
+		databaseClass(),
+		windowsServiceClass(),
+		windowsServiceHangClass(),
 	}
 }
 

@@ -17,28 +17,43 @@ const busySpan = 5 * time.Minute
 
 func guestClass() FaultClass {
 	return FaultClass{
-		Fault: evidence.Guest, Symptom: "guest OS down", Title: "The guest OS of %s does not respond", Past: "The guest OS of %s did not respond",
-		Fails: "the guest OS fails", Brief: "guest OS does not respond", Alert: "SQLServerGuestDown",
-		Usual: 7 * time.Minute, LoginDisproves: true, Silent: true, GuestDead: true, Idle: GuestSpan, Early: true,
-		confirm: func(in *Input, _ *evidence.Snapshot) Verdict {
-			v := in.agreed(silentSnapshots, GuestSpan, guestWaited, in.guestDead)
-			if v.Outcome != Pass {
-				return v
-			}
-			if v = in.still(v); v.Outcome != Pass {
-				return v
-			}
-			return in.idle(v)
-		},
-		waited:  guestWaited,
-		Observe: func(*config.Policy) time.Duration { return GuestSpan },
+		Fault:          evidence.Guest,
+		Symptom:        "guest OS down",
+		Title:          "The guest OS of %s does not respond",
+		Past:           "The guest OS of %s did not respond",
+		Fails:          "the guest OS fails",
+		Brief:          "guest OS does not respond",
+		Alert:          "SQLServerGuestDown",
+		Usual:          7 * time.Minute,
+		LoginDisproves: true,
+		Silent:         true,
+		GuestDead:      true,
+		Idle:           GuestSpan,
+		Early:          true,
+		confirm:        (*Input).confirmGuest,
+		waited:         guestWaited,
+		Observe:        func(*config.Policy) time.Duration { return GuestSpan },
 		least: func(_ *config.Policy, info wmi.Info) (time.Duration, string) {
 			return max(GuestSpan, heartbeat(info)+lossMargin), silentWhy
 		},
 		again: func(_ *Input, r *evidence.Snapshot) (again, known bool) {
-			return r.Host.Value.State == wmi.VMRunning && r.Host.Value.Heartbeat == wmi.HeartbeatLostCommunication, r.Host.Known()
+			vm := r.Host.Value
+			return vm.State == wmi.VMRunning && vm.Heartbeat == wmi.HeartbeatLostCommunication, r.Host.Known()
 		},
 	}
+}
+
+// confirmGuest requires that the guest looks dead, and that its disks and its processors are idle.
+func (in *Input) confirmGuest(_ *evidence.Snapshot) Verdict {
+	v := in.agreed(silentSnapshots, GuestSpan, guestWaited, in.guestDead)
+	if v.Outcome != Pass {
+		return v
+	}
+	v = in.disksIdle(v)
+	if v.Outcome != Pass {
+		return v
+	}
+	return in.processorsIdle(v)
 }
 
 // guestDead confirms that the operating system is dead: no heartbeat, and the guest does not answer.
@@ -66,13 +81,14 @@ func (in *Input) guestDead(r *evidence.Snapshot) Verdict {
 	return pass("the heartbeat is lost and the guest does not answer (%s)", r.Guest.Describe())
 }
 
-// idle checks that the processors of a guest that looks dead were idle for the time of the class. Busy ones prove nothing: the guest may be
-// computing, but a kernel that is stuck in a loop spins as well, and a blue screen may. So they only make the wait longer, and then an
-// operator decides.
-func (in *Input) idle(dead Verdict) Verdict {
+// processorsIdle checks that the processors of a guest that looks dead were idle for the time of the class. Busy ones prove nothing:
+// the guest may be computing, but a kernel that is stuck in a loop spins as well, and a blue screen may. So they only make the wait
+// longer, and then an operator decides.
+func (in *Input) processorsIdle(dead Verdict) Verdict {
 	var load uint16
 	v := in.agreed(silentSnapshots, GuestSpan, guestWaited, func(r *evidence.Snapshot) Verdict {
-		if load = r.Host.Value.ProcessorLoad; load != 0 {
+		load = r.Host.Value.ProcessorLoad
+		if load != 0 {
 			return hold("busy", in.retrySoon(), "the VM's processors are busy (%d %%)", load)
 		}
 		return pass("the processors are idle")
@@ -93,10 +109,10 @@ func (in *Input) idle(dead Verdict) Verdict {
 		withHint("look at the VM's screen; if the guest is dead, approve the action")
 }
 
-// still checks that the guest neither read nor wrote its disks for the time of the class. A guest that writes a dump, checks
+// disksIdle checks that the guest neither read nor wrote its disks for the time of the class. A guest that writes a dump, checks
 // its disks or installs an update looks dead in every other way. The counters are read in the background because a host may
 // take seconds for them, so that the newest reading may be as old as that time.
-func (in *Input) still(dead Verdict) Verdict {
+func (in *Input) disksIdle(dead Verdict) Verdict {
 	d := in.VMStats.Disks
 	if !d.Known() {
 		return in.unreadable("cannot read whether the guest still uses its disks: " + d.Why())
@@ -106,7 +122,8 @@ func (in *Input) still(dead Verdict) Verdict {
 	}
 	switch since := in.VMStats.StillSince; {
 	case since.IsZero():
-		return hold(reasonDiskIO, in.retrySoon(), "the guest may still be working, because it is unknown since when its disks are idle; %s", dead.Detail)
+		return hold(reasonDiskIO, in.retrySoon(),
+			"the guest may still be working, because it is unknown since when its disks are idle; %s", dead.Detail)
 	case d.At.Sub(since) < GuestSpan:
 		until := since.Add(GuestSpan)
 		if !until.After(in.Now) {

@@ -13,25 +13,27 @@ import (
 
 func hangClass() FaultClass {
 	return FaultClass{
-		Fault: evidence.Hang, Symptom: "accepts no logins", Title: "%s does not accept logins", Past: "%s did not accept logins", Fails: "%s hangs",
-		Brief: "no login succeeds", Alert: "SQLServerHung",
-		Usual: 2 * time.Minute, LoginDisproves: true, Server: ServerRuns, Hangs: true, Early: true, Timeout: 3 * time.Second,
-		needs: []evidence.Field{evidence.FieldDiagnostics, evidence.FieldWitness}, confirm: (*Input).confirmHang,
-		waited:  loginWaited,
-		Observe: func(p *config.Policy) time.Duration { return max(p.HealthCheckTimeout, minHang) },
+		Fault:          evidence.Hang,
+		Symptom:        "accepts no logins",
+		Title:          "%s does not accept logins",
+		Past:           "%s did not accept logins",
+		Fails:          "%s hangs",
+		Brief:          "no login succeeds",
+		Alert:          "SQLServerHung",
+		Usual:          2 * time.Minute,
+		LoginDisproves: true,
+		Server:         ServerRuns,
+		Hangs:          true,
+		Early:          true,
+		Timeout:        3 * time.Second,
+		needs:          []evidence.Field{evidence.FieldDiagnostics, evidence.FieldWitness},
+		confirm:        (*Input).confirmHang,
+		waited:         loginWaited,
+		Observe:        func(p *config.Policy) time.Duration { return max(p.HealthCheckTimeout, minHang) },
 		least: func(p *config.Policy, _ wmi.Info) (time.Duration, string) {
 			return max(p.HealthCheckTimeout, minHang), "G8: no login for the policy's health_check_timeout"
 		},
-		works: func(in *Input) (at time.Time, text string) { // it may still serve those who are connected, until it stops reporting
-			snap, ok := in.last()
-			switch d := snap.Diagnostics.Value; {
-			case !ok || !d.Silent:
-				return in.Now, "ago"
-			case d.Received.After(in.began()) && !in.StartsAt.IsZero():
-				return d.Received, "before it stopped reporting"
-			}
-			return in.began(), beforeAlert
-		},
+		works: (*Input).servedUntil,
 		again: func(in *Input, r *evidence.Snapshot) (again, known bool) {
 			if died, known := in.died(r); died || !known {
 				return died, known
@@ -39,6 +41,21 @@ func hangClass() FaultClass {
 			return Hung(r), true
 		},
 	}
+}
+
+// servedUntil is until when a SQL Server that hangs may have begun new work. It may serve connected users until it stops reporting
+// its health.
+func (in *Input) servedUntil() (at time.Time, text string) {
+	snap, ok := in.last()
+	report := snap.Diagnostics.Value
+	if !ok || !report.Silent {
+		return in.Now, "ago"
+	}
+	reportedAfterAlert := !in.StartsAt.IsZero() && report.Received.After(in.began())
+	if reportedAfterAlert {
+		return report.Received, "before it stopped reporting"
+	}
+	return in.began(), beforeAlert
 }
 
 // loginWaited reports whether a login waited in vain for an answer.
@@ -51,25 +68,28 @@ func (in *Input) confirmHang(snap *evidence.Snapshot) Verdict {
 	if v.Outcome != Pass {
 		return v
 	}
-	works, may := stillServing(snap.Diagnostics, snap.Started)
+	report := snap.Diagnostics
+	serving, mayServe := stillServing(report, snap.Started)
 	guest := in.witnessed(in.hung)
-	switch d := snap.Diagnostics; {
-	case !may:
+	if !mayServe {
 		return seconded(v, guest)
-	case d.Known() && d.Value.Received.Before(in.Snapshots[0].Started):
-		return hold(reasonMoreReadings, later(in.Now, d.Value.Received.Add(in.hangTime())),
-			"not confirmed yet: SQL Server last reported its health %s ago, before the fault was seen (sp_server_diagnostics)",
-			display.Duration(in.Now.Sub(d.Value.Received)))
 	}
-	if works.Reason == reasonUnheard && guest.Reason == reasonServesOthers { // an approval of the doubt does not cover this proof
+	reportedBeforeFault := report.Known() && report.Value.Received.Before(in.Snapshots[0].Started)
+	if reportedBeforeFault {
+		return hold(reasonMoreReadings, later(in.Now, report.Value.Received.Add(in.hangTime())),
+			"not confirmed yet: SQL Server last reported its health %s ago, before the fault was seen (sp_server_diagnostics)",
+			display.Duration(in.Now.Sub(report.Value.Received)))
+	}
+	noReport := serving.Reason == reasonUnheard
+	if noReport && guest.Reason == reasonServesOthers { // an approval of the doubt does not cover this proof
 		return guest
 	}
-	works.Detail = "no new login succeeds, but " + works.Detail
-	if works.Reason == reasonUnheard && guest.Outcome == Propose { // a relay that ends also closes the connection for the reports
-		works.Detail += "; " + guest.Detail
-		works.Unblock = guest.Unblock
+	serving.Detail = "no new login succeeds, but " + serving.Detail
+	if noReport && guest.Outcome == Propose { // a relay that ends also closes the connection for the reports
+		serving.Detail += "; " + guest.Detail
+		serving.Unblock = guest.Unblock
 	}
-	return works
+	return serving
 }
 
 // hangTime is how long SQL Server must accept no login, or the check of a service must fail, to count as hung.
@@ -149,9 +169,13 @@ func Hangs(l evidence.Reading[evidence.Login]) bool {
 // although the service is running. Once about 200 connections are waiting to be accepted, Windows resets further ones
 // (github.com/microsoft/CSS_SQL_Networking_Tools, wiki, "Server has a Connection Backlog").
 func Hung(r *evidence.Snapshot) bool {
-	s := r.Service.Value
-	return Hangs(r.Login) || r.Login.Known() && r.Login.Value.Reason == dial.Refused &&
-		r.Service.Known() && s.State == wmi.ServiceRunning && (s.ProcessID != 0 || r.Process.Value.ID != 0)
+	if Hangs(r.Login) {
+		return true
+	}
+	refuses := r.Login.Known() && r.Login.Value.Reason == dial.Refused
+	running := r.Service.Known() && r.Service.Value.State == wmi.ServiceRunning
+	hasProcess := r.Service.Value.ProcessID != 0 || r.Process.Value.ID != 0
+	return refuses && running && hasProcess
 }
 
 // runs checks that the service is running and that its process is old enough to have finished starting.
@@ -169,8 +193,10 @@ func (in *Input) runs(r *evidence.Snapshot, otherwise string) Verdict {
 	if r.Process.Value.Created.IsZero() { // the zero time would look like a process that started long ago
 		return in.unreadable("cannot read the start time of the process of " + in.Service + " (CreationDate is missing)")
 	}
-	if age := min(processAge(r), r.Started.Sub(in.dated(r.Process.Value.Created))); age < in.hangTime() {
-		return hold("starting", in.retrySoon(), "%s may still be starting or recovering: its process began %s ago", in.Subject.What(), display.Duration(age))
+	age := min(processAge(r), r.Started.Sub(in.dated(r.Process.Value.Created)))
+	if age < in.hangTime() {
+		return hold("starting", in.retrySoon(), "%s may still be starting or recovering: its process began %s ago",
+			in.Subject.What(), display.Duration(age))
 	}
 	return pass("%s is running", r.Service.Value.Name)
 }
@@ -181,17 +207,20 @@ func (in *Input) runs(r *evidence.Snapshot, otherwise string) Verdict {
 // that the clock was set since. The host counts from 0 when a VM is restored; G10 then leaves the VM alone for movedSettle,
 // which limits what that adds.
 func processAge(r *evidence.Snapshot) time.Duration {
-	created, boot := r.Process.Value.Created, r.Guest.Value.LastBoot
+	created := r.Process.Value.Created
+	boot := r.Guest.Value.LastBoot
 	age := r.Started.Sub(created)
-	if !r.Guest.Known() || boot.IsZero() || !r.Host.Known() || r.Host.Value.Uptime <= 0 {
+	bootKnown := r.Guest.Known() && !boot.IsZero()
+	uptimeKnown := r.Host.Known() && r.Host.Value.Uptime > 0
+	if !bootKnown || !uptimeKnown {
 		return age
 	}
-	after := created.Sub(boot)
-	if after < 0 {
-		after = movedSettle
+	afterBoot := created.Sub(boot)
+	if afterBoot < 0 {
+		afterBoot = movedSettle
 	}
-	if after > movedSettle {
+	if afterBoot > movedSettle {
 		return age // it was restarted long after the boot, when the clock had been set
 	}
-	return min(age, r.Host.Value.Uptime-after)
+	return min(age, r.Host.Value.Uptime-afterBoot)
 }

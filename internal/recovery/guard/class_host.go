@@ -11,11 +11,19 @@ import (
 
 func hostClass() FaultClass {
 	return FaultClass{
-		Fault: evidence.Host, Symptom: "node down", Title: "The node of %s is down", Past: "The node of %s was down", Fails: "the node fails",
-		Shared: SharedByLostNode, Several: "Node %[3]s of %[2]s is down: %[1]s affected", Brief: "its node is down", Alert: "SQLServerHostDown",
-		Silent: true, NodeLost: true,
-		Usual: 7 * time.Minute, // its SQL Server may already accept logins elsewhere, which disproves nothing
-		needs: []evidence.Field{evidence.FieldViews},
+		Fault:    evidence.Host,
+		Symptom:  "node down",
+		Title:    "The node of %s is down",
+		Past:     "The node of %s was down",
+		Fails:    "the node fails",
+		Shared:   SharedByLostNode,
+		Several:  "Node %[3]s of %[2]s is down: %[1]s affected",
+		Brief:    "its node is down",
+		Alert:    "SQLServerHostDown",
+		Silent:   true,
+		NodeLost: true,
+		Usual:    7 * time.Minute, // its SQL Server may already accept logins elsewhere, which disproves nothing
+		needs:    []evidence.Field{evidence.FieldViews},
 		confirm: func(in *Input, _ *evidence.Snapshot) Verdict {
 			return in.agreed(proofOfLifeSnapshots, proofOfLifeSpan, nil, in.hostDown)
 		},
@@ -24,7 +32,8 @@ func hostClass() FaultClass {
 		},
 		again: func(in *Input, r *evidence.Snapshot) (again, known bool) {
 			g, _, known := r.Group(in.Group)
-			return g.State == wmi.GroupFailed || known && g.State == wmi.GroupOffline && g.PersistentState, known
+			wantedOnline := known && g.State == wmi.GroupOffline && g.PersistentState
+			return g.State == wmi.GroupFailed || wantedOnline, known
 		},
 	}
 }
@@ -74,6 +83,5 @@ func Settling(fault evidence.Fault, info wmi.Info, sampled time.Duration) time.D
 		return 0
 	}
 	least, _, _ := LeastAge(fault, nil, info)
-	heartbeat := info.SameSubnetDelay * time.Duration(info.SameSubnetThreshold)
-	return max(0, heartbeat+info.ResiliencyDefaultPeriod+sampled+movedSettle-least)
+	return max(0, heartbeat(info)+info.ResiliencyDefaultPeriod+sampled+movedSettle-least)
 }

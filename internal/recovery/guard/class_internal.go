@@ -11,10 +11,18 @@ import (
 
 func internalClass() FaultClass {
 	return FaultClass{
-		Fault: evidence.Internal, Symptom: "internal error", Title: "%s has an internal error", Past: "%s had an internal error",
-		Fails: "%s reports an internal error", Brief: "SQL Server reports an internal error", Alert: "SQLServerInternalError", Paged: true,
-		Server: ServerRuns, Timeout: 2 * time.Second, Over: noError,
-		needs: []evidence.Field{evidence.FieldDiagnostics},
+		Fault:   evidence.Internal,
+		Symptom: "internal error",
+		Title:   "%s has an internal error",
+		Past:    "%s had an internal error",
+		Fails:   "%s reports an internal error",
+		Brief:   "SQL Server reports an internal error",
+		Alert:   "SQLServerInternalError",
+		Paged:   true,
+		Server:  ServerRuns,
+		Timeout: 2 * time.Second,
+		Over:    noError,
+		needs:   []evidence.Field{evidence.FieldDiagnostics},
 		confirm: func(in *Input, snap *evidence.Snapshot) Verdict {
 			if in.Policy.InternalLevel == 0 {
 				return refuse(reasonReportsOnly, "the policy allows no action against internal errors").
@@ -78,7 +86,8 @@ func (in *Input) internalError(r *evidence.Snapshot) Verdict {
 	if !r.Diagnostics.Known() {
 		return in.unreadable("cannot read the health report of SQL Server (sp_server_diagnostics): " + r.Diagnostics.Why())
 	}
-	d, level := r.Diagnostics.Value, in.Policy.InternalLevel
+	d := r.Diagnostics.Value
+	level := in.Policy.InternalLevel
 	sick, ok := d.Within(level)
 	switch above := d.Unhealthy(); {
 	case ok && sick.Sets >= ErrorSets:

@@ -14,11 +14,19 @@ const networkSpan = 30 * time.Second
 
 func networkClass() FaultClass {
 	return FaultClass{
-		Fault: evidence.Network, Symptom: "no network", Title: "%s has no network connection", Past: "%s had no network connection",
-		Shared: SharedByNode, Several: "%[1]s on node %[3]s have no network connection",
-		Fails: "the VM loses its network", Brief: "no network connection", Alert: "SQLServerCutOff",
-		Usual: 7 * time.Minute, LoginDisproves: true, Silent: true,
-		needs: []evidence.Field{evidence.FieldUplinks},
+		Fault:          evidence.Network,
+		Symptom:        "no network",
+		Title:          "%s has no network connection",
+		Past:           "%s had no network connection",
+		Shared:         SharedByNode,
+		Several:        "%[1]s on node %[3]s have no network connection",
+		Fails:          "the VM loses its network",
+		Brief:          "no network connection",
+		Alert:          "SQLServerCutOff",
+		Usual:          7 * time.Minute,
+		LoginDisproves: true,
+		Silent:         true,
+		needs:          []evidence.Field{evidence.FieldUplinks},
 		confirm: func(in *Input, _ *evidence.Snapshot) Verdict {
 			return in.agreed(silentSnapshots, networkSpan, guestWaited, in.cutOff)
 		},
@@ -28,8 +36,9 @@ func networkClass() FaultClass {
 			return max(networkSpan, heartbeat(info)+lossMargin), silentWhy
 		},
 		again: func(_ *Input, r *evidence.Snapshot) (again, known bool) {
-			cut := r.Login.Value.Reason == dial.TCPTimeout && !r.Service.Known()
-			return r.Host.Value.State == wmi.VMRunning && r.Host.Value.Heartbeat == wmi.HeartbeatOK && cut, r.Host.Known() && r.Login.Known()
+			guestAlive := r.Host.Value.State == wmi.VMRunning && r.Host.Value.Heartbeat == wmi.HeartbeatOK
+			unreachable := r.Login.Value.Reason == dial.TCPTimeout && !r.Service.Known()
+			return guestAlive && unreachable, r.Host.Known() && r.Login.Known()
 		},
 	}
 }

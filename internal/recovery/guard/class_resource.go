@@ -44,11 +44,20 @@ const (
 
 func resourceClass() FaultClass {
 	return FaultClass{
-		Fault: evidence.Resource, Symptom: "too little CPU or memory", Title: "%s has too little CPU time or memory",
-		Past: "%s had too little CPU time or memory", Fails: "CPU or memory run out",
-		Shared: SharedByNode, Several: "%[1]s on node %[3]s have too little CPU time or memory",
-		Brief: "too little CPU time or memory", Alert: "SQLServerStarved", Paged: true,
-		Starved: true, Timeout: 8 * time.Second, Over: relief, gone: (*Input).relieved,
+		Fault:   evidence.Resource,
+		Symptom: "too little CPU or memory",
+		Title:   "%s has too little CPU time or memory",
+		Past:    "%s had too little CPU time or memory",
+		Fails:   "CPU or memory run out",
+		Shared:  SharedByNode,
+		Several: "%[1]s on node %[3]s have too little CPU time or memory",
+		Brief:   "too little CPU time or memory",
+		Alert:   "SQLServerStarved",
+		Paged:   true,
+		Starved: true,
+		Timeout: 8 * time.Second,
+		Over:    relief,
+		gone:    (*Input).relieved,
 		needs:   []evidence.Field{evidence.FieldDiagnostics, evidence.FieldLoads},
 		confirm: func(in *Input, _ *evidence.Snapshot) Verdict { return in.starved() },
 		Observe: func(*config.Policy) time.Duration { return resourceSpan * silentSnapshots / (silentSnapshots - 1) },
@@ -112,18 +121,24 @@ func (in *Input) hostPressed(r *evidence.Snapshot) Verdict {
 	return v
 }
 
-// relief is the end of the overload or of the suffering: the fault is an overload from which SQL Server suffers, and without either of the two
-// it is over. After a move of ours both must be gone, because one would bring the other back.
+// relief says whether the fault is over. The fault is an overload from which SQL Server suffers, so it ends with either of the two.
+// After a move of ours both must be gone, because one would bring the other back.
 func relief(r *evidence.Snapshot, acted bool) Relief {
-	p, s := PressureOf(r), SufferingOf(r)
-	calm, serves := p.Unread == "" && !p.Any(), s.Unread == "" && s.How == ""
-	if calm && serves || !acted && (calm || serves) {
+	pressure := PressureOf(r)
+	suffering := SufferingOf(r)
+	calm := pressure.Unread == "" && !pressure.Any()
+	serves := suffering.Unread == "" && suffering.How == ""
+	over := calm || serves
+	if acted {
+		over = calm && serves
+	}
+	if over {
 		return Relief{Over: true}
 	}
-	if bad := cmp.Or(p.Host, p.Guest, s.How); bad != "" {
-		return Relief{Wrong: bad}
+	if wrong := cmp.Or(pressure.Host, pressure.Guest, suffering.How); wrong != "" {
+		return Relief{Wrong: wrong}
 	}
-	return Relief{Unread: cmp.Or(p.Unread, s.Unread)}
+	return Relief{Unread: cmp.Or(pressure.Unread, suffering.Unread)}
 }
 
 // Pressure is the load of a VM and its host in one snapshot. If the host is overloaded, the state of the VM does not matter.
@@ -154,7 +169,8 @@ func PressureOf(r *evidence.Snapshot) Pressure {
 		}
 		return Pressure{Unread: "cannot read the load of host " + vm.Host + ": " + why}
 	}
-	l, own := load.Value, int(vm.ProcessorLoad) // of its own processors it uses at least that
+	l := load.Value
+	own := int(vm.ProcessorLoad) // of its own processors it uses at least that
 	if l.VM != nil {
 		own = max(own, percent(*l.VM))
 	}
@@ -183,21 +199,21 @@ type Suffering struct {
 
 // SufferingOf reads from a snapshot whether SQL Server lacks resources: it reports so itself, or logins take too long.
 func SufferingOf(r *evidence.Snapshot) Suffering {
-	l, d := r.Login, r.Diagnostics
-	if state, word, ok := d.Value.Resources(); d.Known() && ok && d.Value.Scarce() {
-		return Suffering{How: fmt.Sprintf("SQL Server reports %s for its component resource (state %d)", word, state)}
-	}
+	login := r.Login
+	report := r.Diagnostics
+	state, word, hasState := report.Value.Resources()
 	switch {
-	case l.Known() && l.Value.Up && l.Value.Took > slowLogin:
-		return Suffering{How: fmt.Sprintf("a login takes %s (limit %s)", l.Value.Took.Round(time.Millisecond), slowLogin)}
-	case Hangs(l):
-		return Suffering{How: "logins time out (" + l.Value.Reason.Describe() + ")"}
-	case !d.Known():
-		return Suffering{Unread: "cannot read the health report of SQL Server (sp_server_diagnostics): " + d.Why()}
-	case !l.Known():
-		return Suffering{Unread: "cannot try a login to SQL Server: " + l.Why()}
-	}
-	if _, _, ok := d.Value.Resources(); !ok {
+	case report.Known() && hasState && report.Value.Scarce():
+		return Suffering{How: fmt.Sprintf("SQL Server reports %s for its component resource (state %d)", word, state)}
+	case login.Known() && login.Value.Up && login.Value.Took > slowLogin:
+		return Suffering{How: fmt.Sprintf("a login takes %s (limit %s)", login.Value.Took.Round(time.Millisecond), slowLogin)}
+	case Hangs(login):
+		return Suffering{How: "logins time out (" + login.Value.Reason.Describe() + ")"}
+	case !report.Known():
+		return Suffering{Unread: "cannot read the health report of SQL Server (sp_server_diagnostics): " + report.Why()}
+	case !login.Known():
+		return Suffering{Unread: "cannot try a login to SQL Server: " + login.Why()}
+	case !hasState:
 		return Suffering{Unread: "sp_server_diagnostics reports no state for its component resource"}
 	}
 	return Suffering{}
@@ -220,9 +236,9 @@ const managed = "SCVMM "
 // host itself and goes first. Its level (AutoBalancerLevel) does not matter: even the least aggressive one acts at a lower
 // load than this class.
 func (in *Input) balancer() Verdict {
-	mode, level := in.Info.AutoBalancerMode, in.Info.AutoBalancerLevel
+	mode := in.Info.AutoBalancerMode
 	switch {
-	case level == 0: // no such level: it was not read, or this version of Windows has none
+	case in.Info.AutoBalancerLevel == 0: // no such level: it was not read, or this version of Windows has none
 		return hold(reasonNeverRead, in.retrySoon(), "cannot read whether the cluster balances its load itself (AutoBalancerMode)")
 	case mode == 0 && strings.HasPrefix(in.Group, managed):
 		return propose("vmm", "Virtual Machine Manager may move the VM itself (dynamic optimization of clustered role %q)",
@@ -245,20 +261,25 @@ func (in *Input) balancer() Verdict {
 // expected is how busy a node would be with the VM on it, judged by what the VM uses now. It may want more; how much is
 // unknown. ok is false if something was not read, and why says what.
 func (in *Input) expected(node string, r *evidence.Snapshot) (busy float64, why string, ok bool) {
-	vm, load := r.Host, r.Loads[node]
-	switch {
-	case !load.Known():
+	load := r.Loads[node]
+	if !load.Known() {
 		return 0, "did not report its load: " + load.Why(), false
-	case !vm.Known() || vm.Value.LoadUntold || vm.Value.Processors == 0 || load.Value.Processors == 0:
+	}
+	vm := r.Host.Value
+	vmLoadKnown := r.Host.Known() && !vm.LoadUntold
+	processorsKnown := vm.Processors != 0 && load.Value.Processors != 0
+	if !vmLoadKnown || !processorsKnown {
 		return 0, "cannot be compared: the load of the VM, or the number of processors of the VM or of the node, is unknown", false
 	}
-	return load.Value.Busy + usedProcessors(vm.Value, r.Loads[vm.Value.Host].Value)/float64(load.Value.Processors), "", true
+	added := usedProcessors(vm, r.Loads[vm.Host].Value) / float64(load.Value.Processors)
+	return load.Value.Busy + added, "", true
 }
 
 // usedProcessors is how many processors a VM keeps busy. ProcessorLoad may be a share of its own processors or of those of its host.
 // Without the host's counters for the VM, the larger meaning counts that is possible.
 func usedProcessors(vm wmi.VirtualMachine, host evidence.Load) float64 {
-	reported, own := float64(vm.ProcessorLoad)/100, float64(vm.Processors)
+	reported := float64(vm.ProcessorLoad) / 100
+	own := float64(vm.Processors)
 	switch {
 	case host.VM != nil:
 		return max(*host.VM, reported) * own
@@ -297,7 +318,8 @@ func (in *Input) busier(a, b string, r *evidence.Snapshot) int {
 // spares reports whether a command leaves SQL Server running. With a lack of resources it still serves, so that nothing may
 // stop it: only a live migration is allowed, and what cancels that.
 func spares(cmd remedy.Command) bool {
-	return cmd.Method == remedy.MoveGroup && cmd.How == remedy.Live || cmd.Method == remedy.CancelOperation
+	liveMigration := cmd.Method == remedy.MoveGroup && cmd.How == remedy.Live
+	return liveMigration || cmd.Method == remedy.CancelOperation
 }
 
 func describeCommand(c remedy.Command) string {

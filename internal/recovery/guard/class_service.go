@@ -11,9 +11,18 @@ import (
 
 func serviceClass() FaultClass {
 	return FaultClass{
-		Fault: evidence.Service, Symptom: "down", Title: "%s is down", Past: "%s was down", Fails: "%s crashes",
-		Brief: "SQL Server does not run", Alert: "SQLServerDown",
-		Usual: 2 * time.Minute, LoginDisproves: true, Server: ServerEnded, Early: true, Unsure: true,
+		Fault:          evidence.Service,
+		Symptom:        "down",
+		Title:          "%s is down",
+		Past:           "%s was down",
+		Fails:          "%s crashes",
+		Brief:          "SQL Server does not run",
+		Alert:          "SQLServerDown",
+		Usual:          2 * time.Minute,
+		LoginDisproves: true,
+		Server:         ServerEnded,
+		Early:          true,
+		Unsure:         true,
 		confirm: func(in *Input, _ *evidence.Snapshot) Verdict {
 			return in.agreed(proofOfLifeSnapshots, proofOfLifeSpan, nil, in.serviceDead)
 		},
@@ -38,7 +47,8 @@ func (in *Input) serviceDead(r *evidence.Snapshot) Verdict {
 	case r.Login.Value.Up:
 		return hold("login", in.retrySoon(), "SQL Server accepted a login")
 	case r.Login.Value.Reason != dial.Refused && r.Login.Value.Reason != dial.TCPTimeout:
-		return hold("not_refused", in.retrySoon(), "the port does not refuse connections (%s), so the service may be running", r.Login.Value.Reason.Describe())
+		return hold("not_refused", in.retrySoon(), "the port does not refuse connections (%s), so the service may be running",
+			r.Login.Value.Reason.Describe())
 	case !r.Service.Known():
 		return in.unreadable("cannot read the state of " + in.Service + ": " + r.Service.Why())
 	}
@@ -52,9 +62,8 @@ func (in *Input) serviceDead(r *evidence.Snapshot) Verdict {
 	return hold("service_state", in.retrySoon(), "%s is in state %q, so it has not stopped", s.Name, s.State)
 }
 
-// Class is the fault class that the newest snapshot shows for an alert that is unsure. A port also refuses if SQL Server hangs and has no room
-// for more connections: then its process is alive.
-// If that is not certain, the class stays as it was.
+// Class is the fault class that the newest snapshot shows for an alert that is unsure. A port also refuses if SQL Server hangs and has
+// no room for more connections: then its process is alive. If that is not certain, the class stays as it was.
 func Class(in *Input) evidence.Fault {
 	r, ok := in.last()
 	switch {

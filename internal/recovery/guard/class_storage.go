@@ -6,8 +6,17 @@ import (
 
 func storageClass() FaultClass {
 	return FaultClass{
-		Fault: evidence.Storage, Symptom: "no storage", Title: "%s has no storage", Past: "%s had no storage",
-		Shared: SharedByCluster, Several: "%[1]s in %[2]s have lost their storage", Brief: "no storage",
-		Silent: true, LoginDisproves: true, confirm: reportOnly, least: neverActs, again: neverAgain,
+		Fault:          evidence.Storage,
+		Symptom:        "no storage",
+		Title:          "%s has no storage",
+		Past:           "%s had no storage",
+		Shared:         SharedByCluster,
+		Several:        "%[1]s in %[2]s have lost their storage",
+		Brief:          "no storage",
+		Silent:         true,
+		LoginDisproves: true,
+		confirm:        reportOnly,
+		least:          neverActs,
+		again:          neverAgain,
 	}
 }

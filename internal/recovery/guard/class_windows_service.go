@@ -10,9 +10,17 @@ import (
 
 func windowsServiceClass() FaultClass {
 	return FaultClass{
-		Fault: evidence.WindowsService, Symptom: "down", Title: "%s is down", Past: "%s was down", Fails: "%s crashes",
-		Brief: "the service does not run", Alert: "WindowsServiceDown",
-		Usual: 2 * time.Minute, LoginDisproves: true, Server: ServerEnded, Unsure: true,
+		Fault:          evidence.WindowsService,
+		Symptom:        "down",
+		Title:          "%s is down",
+		Past:           "%s was down",
+		Fails:          "%s crashes",
+		Brief:          "the service does not run",
+		Alert:          "WindowsServiceDown",
+		Usual:          2 * time.Minute,
+		LoginDisproves: true,
+		Server:         ServerEnded,
+		Unsure:         true,
 		confirm: func(in *Input, _ *evidence.Snapshot) Verdict {
 			return in.agreed(proofOfLifeSnapshots, proofOfLifeSpan, nil, in.serviceStopped)
 		},
@@ -25,7 +33,8 @@ func windowsServiceClass() FaultClass {
 	}
 }
 
-// serviceStopped confirms that a service other than SQL Server has stopped. The guest alone shows that, because not every service has a check.
+// serviceStopped confirms that a service other than SQL Server has stopped. The guest alone shows that, because not every service has
+// a check.
 func (in *Input) serviceStopped(r *evidence.Snapshot) Verdict {
 	switch s := r.Service; {
 	case !s.Known():

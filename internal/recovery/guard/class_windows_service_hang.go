@@ -12,11 +12,23 @@ import (
 
 func windowsServiceHangClass() FaultClass {
 	return FaultClass{
-		Fault: evidence.WindowsServiceHang, Symptom: "does not work", Title: "%s does not work", Past: "%s did not work", Fails: "%s hangs",
-		Brief: "the service runs, but its check fails", Alert: "WindowsServiceHung",
-		Usual: 2 * time.Minute, LoginDisproves: true, Server: ServerRuns, Hangs: true, Unsure: true, Timeout: 3 * time.Second,
-		needs: []evidence.Field{evidence.FieldWitness}, confirm: (*Input).confirmServiceHang, waited: loginWaited,
-		Observe: func(p *config.Policy) time.Duration { return max(p.HealthCheckTimeout, minHang) },
+		Fault:          evidence.WindowsServiceHang,
+		Symptom:        "does not work",
+		Title:          "%s does not work",
+		Past:           "%s did not work",
+		Fails:          "%s hangs",
+		Brief:          "the service runs, but its check fails",
+		Alert:          "WindowsServiceHung",
+		Usual:          2 * time.Minute,
+		LoginDisproves: true,
+		Server:         ServerRuns,
+		Hangs:          true,
+		Unsure:         true,
+		Timeout:        3 * time.Second,
+		needs:          []evidence.Field{evidence.FieldWitness},
+		confirm:        (*Input).confirmServiceHang,
+		waited:         loginWaited,
+		Observe:        func(p *config.Policy) time.Duration { return max(p.HealthCheckTimeout, minHang) },
 		least: func(p *config.Policy, _ wmi.Info) (time.Duration, string) {
 			return max(p.HealthCheckTimeout, minHang), "G8: the check fails for the service's hang_timeout"
 		},
@@ -89,8 +101,12 @@ func checkFails(l evidence.Reading[evidence.Login]) bool {
 
 // restartMayHelp reports whether a failed check points at the service. A redirect, a missing page or a missing route does not.
 func restartMayHelp(l evidence.Reading[evidence.Login]) bool {
-	return Hangs(l) || l.Value.ErrorNumber >= firstServerError || l.Value.Reason == dial.Refused || l.Value.Reason == dial.TCPTimeout ||
-		l.Value.Reason == dial.Protocol && l.Value.ErrorNumber == 0
+	status := l.Value.ErrorNumber
+	serverError := status >= firstServerError
+	portClosed := l.Value.Reason == dial.Refused || l.Value.Reason == dial.TCPTimeout
+	brokenAnswer := l.Value.Reason == dial.Protocol && status == 0
+	noAnswer := Hangs(l) || portClosed
+	return noAnswer || serverError || brokenAnswer
 }
 
 // OnlyAnswers reports whether a service answers its check with a status that is neither accepted nor an error of the server.
@@ -101,7 +117,9 @@ func OnlyAnswers(l evidence.Reading[evidence.Login]) bool {
 // surelyBroken reports whether a check fails in a way that nobody can want.
 func surelyBroken(l evidence.Reading[evidence.Login]) bool {
 	status := l.Value.ErrorNumber
-	return Hangs(l) || status >= firstServerError && (status < badGateway || status > gatewayTimeout)
+	mayBeWanted := status >= badGateway && status <= gatewayTimeout
+	ownError := status >= firstServerError && !mayBeWanted
+	return Hangs(l) || ownError
 }
 
 // DescribeCheck says how a service fails.

@@ -31,7 +31,8 @@ func DryRun(in Input) []Verdict {
 // readings says whether everything that the guards would need to read during a fault can be read now, with the same accounts.
 func (in *Input) readings() Verdict {
 	v := in.readable()
-	v.Guard, v.Name = readingsID, "readings"
+	v.Guard = readingsID
+	v.Name = "readings"
 	return v
 }
 
@@ -85,9 +86,10 @@ func (in *Input) readable() Verdict {
 		need("the disk counters of the VM", d.Known(), d.Failure, d.Why())
 	}
 	stopped := false
-	if d := snap.Diagnostics; in.usesHealthReport() {
-		if stopped = d.Failure == dial.Refused || ProcessDead(snap); !stopped {
-			need("the health report of SQL Server", d.Known(), d.Failure, d.Why())
+	if report := snap.Diagnostics; in.usesHealthReport() {
+		stopped = report.Failure == dial.Refused || ProcessDead(snap)
+		if !stopped {
+			need("the health report of SQL Server", report.Known(), report.Failure, report.Why())
 		}
 	}
 	if load := snap.Loads[snap.Host.Value.Host]; in.class().Starved {

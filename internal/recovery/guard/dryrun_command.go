@@ -107,7 +107,8 @@ func Time(snap *evidence.Snapshot, cmd remedy.Command, machine string) Timing {
 		if a.Field != evidence.FieldViews {
 			about += " on " + machine
 		}
-		switch needed := a.Field != evidence.FieldViews || !viewed; {
+		needed := a.Field != evidence.FieldViews || !viewed // the view of one node is enough
+		switch {
 		case a.Known() && a.Took >= slowest.Took:
 			slowest = a
 		case a.Known() || !needed:
@@ -155,7 +156,8 @@ func unknown(format string, args ...any) Verdict {
 // Unproven returns what a readiness check could not find out; empty if there is nothing.
 func Unproven(verdicts []Verdict) string {
 	for _, v := range verdicts {
-		if (v.Guard == rightsCheck.ID || v.Guard == timingCheck.ID) && v.Reason == reasonUnknown {
+		forecast := v.Guard == rightsCheck.ID || v.Guard == timingCheck.ID
+		if forecast && v.Reason == reasonUnknown {
 			return v.Detail
 		}
 	}
@@ -163,6 +165,7 @@ func Unproven(verdicts []Verdict) string {
 }
 
 func (g *Guard) named(v Verdict) Verdict {
-	v.Guard, v.Name = g.ID, g.Name
+	v.Guard = g.ID
+	v.Name = g.Name
 	return v
 }

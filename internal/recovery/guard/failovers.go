@@ -89,7 +89,9 @@ func (in *Input) failoversSince(since time.Time) []time.Time {
 	within := func(all []time.Time) []time.Time {
 		return slices.DeleteFunc(all, func(at time.Time) bool { return !at.After(since) })
 	}
-	if seen, moved = within(seen), within(moved); len(moved) > len(seen) {
+	seen = within(seen)
+	moved = within(moved)
+	if len(moved) > len(seen) {
 		seen = moved
 	}
 	all := append(seen, within(failed)...)

@@ -8,8 +8,9 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 )
 
-// No source says whether SQL Server Agent outlives a crash of SQL Server. It notices the crash (technet.microsoft.com/en-us/library/ms178096),
-// and may stop cleanly some time later. A follower is a dependent service that has done so.
+// No source says whether SQL Server Agent outlives a crash of SQL Server. It notices the crash
+// (technet.microsoft.com/en-us/library/ms178096), and may stop cleanly some time later. A follower is a dependent service that has
+// done so.
 
 // followerGuards say whether Hypervigil may start a follower. SQL Server is healthy by then, so the checks of its fault and the limits for
 // its restarts do not apply.
@@ -29,28 +30,41 @@ func StoppedDependents(in *Input) []wmi.Service {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(snap.Dependents.Value), func(d wmi.Service) bool {
-		automatic := d.StartMode == "Auto" || d.StartMode == "Manual" && slices.Contains(base.Manual, d.Name)
-		return d.State != wmi.ServiceStopped || !automatic || !slices.Contains(base.Dependents, d.Name)
+		startedByHand := d.StartMode == "Manual" && slices.Contains(base.Manual, d.Name)
+		meantToRun := d.StartMode == "Auto" || startedByHand
+		ranBefore := slices.Contains(base.Dependents, d.Name)
+		return d.State != wmi.ServiceStopped || !meantToRun || !ranBefore
 	})
 }
 
-// Followers lists the StoppedDependents that may be started now. The guest's log has to show that the stop is the service's only change since
-// SQL Server's crash, that it belongs to that crash or was an error, and that SQL Server was only started since. Anything else may be an
-// administrator's work. Without the log nothing is started.
+// Followers lists the StoppedDependents that may be started now. The guest's log has to show three things:
+//   - SQL Server was only started since its crash.
+//   - The stop is the service's only change since that crash.
+//   - The stop belongs to that crash, or was an error.
+//
+// Anything else may be an administrator's work. Without the log nothing is started.
 func Followers(in *Input) []wmi.Service {
 	stopped := StoppedDependents(in)
-	if len(stopped) == 0 || in.Latched != "" || slices.ContainsFunc(followerGuards, func(id string) bool { return !WouldPass(Verdict{Guard: id}, in) }) {
+	if len(stopped) == 0 || in.Latched != "" {
 		return nil
+	}
+	for _, id := range followerGuards {
+		if !WouldPass(Verdict{Guard: id}, in) {
+			return nil
+		}
 	}
 	snap, _ := in.last()
-	crash := slices.IndexFunc(snap.Events.Value, wmi.Event.Crash)
-	if crash < 0 || crash > 1 {
+	eventsSinceCrash := slices.IndexFunc(snap.Events.Value, wmi.Event.Crash)
+	if eventsSinceCrash < 0 || eventsSinceCrash > 1 {
 		return nil
 	}
+	crash := snap.Events.Value[eventsSinceCrash]
+	beforeCrash := func(e wmi.Event) bool { return e.At.Before(crash.At) }
 	return slices.DeleteFunc(stopped, func(d wmi.Service) bool {
-		since := slices.DeleteFunc(slices.Clone(snap.DependentEvents[d.Name]), func(e wmi.Event) bool {
-			return e.At.Before(snap.Events.Value[crash].At)
-		})
-		return len(since) != 1 || d.StoppedWithoutError() && !remedy.FollowsCrash(snap.Events.Value[crash], since[0])
+		changes := slices.DeleteFunc(slices.Clone(snap.DependentEvents[d.Name]), beforeCrash)
+		if len(changes) != 1 {
+			return true
+		}
+		return d.StoppedWithoutError() && !remedy.FollowsCrash(crash, changes[0])
 	})
 }

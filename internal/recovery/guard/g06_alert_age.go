@@ -30,7 +30,8 @@ func age(in *Input) Verdict {
 	}
 	// The age at the incident's opening counts, because an alert does not become outdated while a guard holds it.
 	if d := in.Opened.Sub(in.StartsAt); d > in.Policy.Limits.MaxAge {
-		return propose("too_old", "the alert was already %s old when it arrived (max_age is %s)", display.Duration(d), display.Duration(in.Policy.Limits.MaxAge))
+		return propose("too_old", "the alert was already %s old when it arrived (max_age is %s)",
+			display.Duration(d), display.Duration(in.Policy.Limits.MaxAge))
 	}
 	return pass("the alert arrived %s after it started", display.Duration(in.Opened.Sub(in.StartsAt)))
 }

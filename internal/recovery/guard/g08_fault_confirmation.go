@@ -20,17 +20,15 @@ const (
 	unreadableLimit = 60 * time.Second
 )
 
-// Reasons of G8: evidence cannot be read, covers too short a time, or belongs to a class that is only reported; the policy
-// does not act on this internal error; SQL Server accepts no new logins but still serves connected users, or may do so; a guest's disks were
-// not idle for long enough.
+// The reasons of G8.
 const (
-	reasonUnreadable   = "unreadable"
-	reasonMoreReadings = "more_rounds"
-	reasonReportsOnly  = "tells_only"
-	reasonAboveLevel   = "above_level"
-	reasonSpeaks       = "speaks"
-	reasonUnheard      = "unheard"
-	reasonDiskIO       = "disk_io"
+	reasonUnreadable   = "unreadable"  // the evidence cannot be read
+	reasonMoreReadings = "more_rounds" // the evidence covers too short a time
+	reasonReportsOnly  = "tells_only"  // faults of this class are only reported
+	reasonAboveLevel   = "above_level" // the policy does not act on this internal error
+	reasonSpeaks       = "speaks"      // SQL Server accepts no new logins, but still reports its health
+	reasonUnheard      = "unheard"     // SQL Server accepts no new logins, and it is unknown whether it serves connected users
+	reasonDiskIO       = "disk_io"     // the guest's disks were not idle for long enough
 )
 
 const confirmFaultID = "G8"
@@ -41,8 +39,13 @@ func confirmFaultGuard() Guard {
 		Needs: (*Input).confirmFaultNeeds,
 		Hint:  "wait; Hypervigil checks again",
 		Means: map[string]Meaning{
-			"": Doubtful, reasonMoreReadings: Doubtful | MoreReadings | MoreTime, reasonDiskIO: Doubtful | MoreTime, reasonUnreadable: Doubtful | FaultUnread,
-			reasonReportsOnly: Doubtful | ReportOnly, reasonAboveLevel: Doubtful | ReportOnly, reasonGuestStarved: Doubtful | GuestStarved,
+			"":                 Doubtful,
+			reasonMoreReadings: Doubtful | MoreReadings | MoreTime,
+			reasonDiskIO:       Doubtful | MoreTime,
+			reasonUnreadable:   Doubtful | FaultUnread,
+			reasonReportsOnly:  Doubtful | ReportOnly,
+			reasonAboveLevel:   Doubtful | ReportOnly,
+			reasonGuestStarved: Doubtful | GuestStarved,
 		},
 	}
 }
@@ -55,66 +58,79 @@ func (in *Input) confirmFaultNeeds() []evidence.Field {
 	return append(list, in.class().needs...)
 }
 
-// confirmFault is G8. The exporter's view is the alert (G7); here the receiver checks the fault itself, by the table in
-// docs/reference/safety-checks.md. A reading that failed counts neither for nor against it.
+// confirmFault is G8. It passes if the receiver's own readings confirm the fault. The exporter's view is the alert (G7).
+//
+// What confirms a fault depends on its class: see confirm in class_NAME.go. Most classes need several snapshots in a row (agreed).
+// A reading that failed counts neither for nor against the fault.
 func confirmFault(in *Input, snap *evidence.Snapshot) Verdict {
-	if l := snap.Login; l.Known() && l.Value.Up && in.class().LoginDisproves {
+	class, known := ClassOf(in.Subject.Fault)
+	loginWorks := snap.Login.Known() && snap.Login.Value.Up
+	if loginWorks && class.LoginDisproves {
 		return hold("login", in.retrySoon(), "%s", in.Subject.Works())
 	}
-	if c, known := ClassOf(in.Subject.Fault); known {
-		return c.confirm(in, snap)
+	if !known {
+		return refuse("unknown_class", "unknown fault class %q", in.Subject.Fault)
 	}
-	return refuse("unknown_class", "unknown fault class %q", in.Subject.Fault)
+	return class.confirm(in, snap)
 }
 
-// agreed requires that at least the n newest snapshots, over at least span, all pass the same test. The time begins with
-// the start of the first one, and ends when the newest last shows the fault (ShownUntil). Older snapshots do not matter.
-// If one of them fails, its verdict is the result. A snapshot in which the alert had stopped restarts the count, whatever it
-// shows: a moment in which the exporter saw everything healthy may fall between two snapshots, which take up to twelve seconds
-// each if the guest does not answer.
+// agreed passes if the newest snapshots all pass a test: at least n in a row, over at least span. There must be a snapshot.
+//
+// If the newest one fails the test, its verdict is the result. Otherwise agreed counts backwards from it. The count ends before a
+// snapshot that fails the test, that shows the alert as ended, or after which Hypervigil has not looked for too long.
+//
+// The time begins with the start of the oldest snapshot that counts. It ends when the newest last shows the fault (ShownUntil).
 func (in *Input) agreed(n int, span time.Duration, waited func(*evidence.Snapshot) bool, test func(*evidence.Snapshot) Verdict) Verdict {
-	var newest Verdict
-	count := 0
-	first := in.Now
-	have := func() time.Duration {
-		return shownUntil(waited, in.Snapshots[len(in.Snapshots)-1]).Sub(first)
+	judge := func(snap *evidence.Snapshot) Verdict {
+		v := test(snap)
+		if snap.Started.IsZero() { // the zero time would look like a long span
+			return in.unreadable("the start time of a reading is unknown")
+		}
+		return v
 	}
-	for i := len(in.Snapshots) - 1; i >= 0 && (count < n || have() < span); i-- {
-		v := test(in.Snapshots[i])
-		if in.Snapshots[i].Started.IsZero() { // the zero time would look like a long span
-			v = in.unreadable("the start time of a reading is unknown")
-		}
-		if i == len(in.Snapshots)-1 {
-			newest = v
-		}
-		if v.Outcome != Pass {
-			if i == len(in.Snapshots)-1 {
-				return v
-			}
+	newest, _ := in.last()
+	v := judge(newest)
+	if v.Outcome != Pass {
+		return v
+	}
+
+	count := 1
+	begin := newest.Started
+	end := shownUntil(waited, newest)
+	confirmed := func() bool { return count >= n && end.Sub(begin) >= span }
+	for i := len(in.Snapshots) - 2; i >= 0 && !confirmed(); i-- {
+		snap := in.Snapshots[i]
+		if judge(snap).Outcome != Pass {
 			break
 		}
-		if a := in.Snapshots[i].Alert; i < len(in.Snapshots)-1 && a.Known() && !a.Value.Active && !a.Value.Suppressed {
-			break
-		}
-		if i < len(in.Snapshots)-1 && in.unwatched(in.Snapshots[i], in.Snapshots[i+1], span) {
+		if alertEnded(snap) || in.unwatched(snap, in.Snapshots[i+1], span) {
 			break
 		}
 		count++
-		first = in.Snapshots[i].Started
+		begin = snap.Started
 	}
-	if count < n || have() < span {
-		until := first.Add(span)
-		if until.Before(in.Now) {
-			until = in.Now // the next reading completes the time
-		}
-		so := fmt.Sprintf("%d of %d readings", min(count, n), n)
-		if count >= n {
-			so = fmt.Sprintf("seen for %s, but it must last %s", display.AtLeast(have()), display.Duration(span))
-		}
-		return hold(reasonMoreReadings, until, "not confirmed yet (%s): %s", so, newest.Detail)
+
+	lasted := end.Sub(begin)
+	if confirmed() {
+		v.Detail += "; confirmed by " + display.Plural(count, "reading") + " over " + display.Duration(lasted)
+		return v
 	}
-	newest.Detail += "; confirmed by " + display.Plural(count, "reading") + " over " + display.Duration(have())
-	return newest
+	until := begin.Add(span)
+	if until.Before(in.Now) {
+		until = in.Now // the next reading completes the time
+	}
+	progress := fmt.Sprintf("%d of %d readings", count, n)
+	if count >= n {
+		progress = fmt.Sprintf("seen for %s, but it must last %s", display.AtLeast(lasted), display.Duration(span))
+	}
+	return hold(reasonMoreReadings, until, "not confirmed yet (%s): %s", progress, v.Detail)
+}
+
+// alertEnded reports whether the alert had stopped firing in a snapshot. The exporter then saw everything healthy, perhaps between
+// two snapshots: each takes up to twelve seconds if the guest does not answer.
+func alertEnded(snap *evidence.Snapshot) bool {
+	alert := snap.Alert
+	return alert.Known() && !alert.Value.Active && !alert.Value.Suppressed
 }
 
 // longestGap is the longest time between two readings that count together. An incident that waits is read every 30 s.

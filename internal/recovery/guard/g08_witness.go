@@ -12,11 +12,11 @@ import (
 // Silence on a port does not show who is silent: the process, or a relay before it. So the guest has to agree over WinRM before a running
 // process is ended as hung. G8 asks for the subject, and G34 for the other instances of the VM.
 
-// Reasons of G8 and G34: SQL Server's counters show work; the guest does not see the receiver's connections; the guest cannot be asked.
+// The reasons of G8 and G34 if the guest does not agree.
 const (
-	reasonServesOthers = "serves_others"
-	reasonNotReached   = "not_reached"
-	reasonNoWitness    = "no_witness"
+	reasonServesOthers = "serves_others" // SQL Server's counters show work
+	reasonNotReached   = "not_reached"   // the guest does not see the receiver's connections
+	reasonNoWitness    = "no_witness"    // the guest cannot be asked
 )
 
 // witnessSpan is the least time between the two readings of the guest.
@@ -76,7 +76,8 @@ func seconded(confirmed, guest Verdict) Verdict {
 
 // agrees passes if the guest has seen the receiver's connections arrive twice, and no work in between.
 func (in *Input) agrees(t testimony) Verdict {
-	newest, earlier := t.readings[len(t.readings)-1], t.readings[:len(t.readings)-1]
+	newest := t.readings[len(t.readings)-1]
+	earlier := t.readings[:len(t.readings)-1]
 	if !newest.Known() {
 		return in.unwitnessed(t)
 	}
@@ -84,7 +85,8 @@ func (in *Input) agrees(t testimony) Verdict {
 	if newest.Value.Stopped || len(earlier) == 0 {
 		return in.askAgain(t, newest.At.Add(witnessSpan))
 	}
-	oldest, previous := earlier[0], earlier[len(earlier)-1]
+	oldest := earlier[0]
+	previous := earlier[len(earlier)-1]
 	span := newest.At.Sub(oldest.At)
 	switch {
 	case span < witnessSpan:
@@ -97,7 +99,8 @@ func (in *Input) agrees(t testimony) Verdict {
 			t.about, newest.Value.Batches-oldest.Value.Batches, display.Duration(span)).
 			withHint(pathHelp)
 	}
-	arrives, arrived := t.arrived(newest), t.arrived(previous)
+	arrives := t.arrived(newest)
+	arrived := t.arrived(previous)
 	switch {
 	case newest.Value.Arrival == evidence.BacklogFull && t.counted: // clients need some time to give up, so only the newest shows it
 		return pass("the guest agrees: connections wait for %s, and its counters show no work", t.about)

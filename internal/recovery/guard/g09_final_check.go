@@ -14,11 +14,23 @@ import (
 var finalCheck = Guard{
 	ID: "G9", Name: "final check", Hint: "wait; Hypervigil checks again",
 	Means: map[string]Meaning{
-		"login": FaultOver | NothingToDo, "clean": FaultOver | NothingToDo | PlanOutdated, "heartbeat": FaultOver | NothingToDo | PlanOutdated,
-		"restarted": NothingToDo | PlanOutdated, "not_stopped": NothingToDo, "gone": NothingToDo, reasonDone: NothingToDo,
-		reasonSpeaks: PlanOutdated, reasonUnheard: PlanOutdated, reasonStopped: PlanOutdated, reasonRenamed: PlanOutdated,
-		reasonStopping: StillStopping, "moved": RoleMoves, "group_state": RoleMoves,
-		reasonWorkBegan: Work | PlanOutdated, reasonSiblingWorks: PlanOutdated, reasonDestinationMaintained: PlanOutdated,
+		"login":                     FaultOver | NothingToDo,
+		"clean":                     FaultOver | NothingToDo | PlanOutdated,
+		"heartbeat":                 FaultOver | NothingToDo | PlanOutdated,
+		"restarted":                 NothingToDo | PlanOutdated,
+		"not_stopped":               NothingToDo,
+		"gone":                      NothingToDo,
+		reasonDone:                  NothingToDo,
+		reasonSpeaks:                PlanOutdated,
+		reasonUnheard:               PlanOutdated,
+		reasonStopped:               PlanOutdated,
+		reasonRenamed:               PlanOutdated,
+		reasonStopping:              StillStopping,
+		"moved":                     RoleMoves,
+		"group_state":               RoleMoves,
+		reasonWorkBegan:             Work | PlanOutdated,
+		reasonSiblingWorks:          PlanOutdated,
+		reasonDestinationMaintained: PlanOutdated,
 	},
 }
 
@@ -26,7 +38,8 @@ var finalCheck = Guard{
 // the command still as the plan found them? owner is the node that owned the group when the plan was made.
 func Revalidate(in Input, cmd remedy.Command, owner string) Verdict {
 	v := in.revalidate(cmd, owner)
-	v.Guard, v.Name = finalCheck.ID, finalCheck.Name
+	v.Guard = finalCheck.ID
+	v.Name = finalCheck.Name
 	if v.Outcome != Pass {
 		v.Unblock = in.hint(cmp.Or(v.Unblock, finalCheck.Hint))
 	}
@@ -61,7 +74,8 @@ func Forbidden(in Input) (Verdict, bool) {
 
 // Unread reports whether the verdict only holds because a reading failed.
 func (v Verdict) Unread() bool {
-	return v.Outcome == Hold && (v.Reason == reasonUnreadable || v.Reason == "no_evidence")
+	readingFailed := v.Reason == reasonUnreadable || v.Reason == "no_evidence"
+	return v.Outcome == Hold && readingFailed
 }
 
 func (in *Input) revalidate(cmd remedy.Command, owner string) Verdict {
@@ -124,8 +138,10 @@ func (in *Input) putsBack(cmd remedy.Command) bool {
 // otherComputer holds a command to the guest while another computer answers at its address than the one that was verified (G33). The
 // second result is false if it is the right one, or if the answer names none.
 func (in *Input) otherComputer(snap *evidence.Snapshot, cmd remedy.Command) (Verdict, bool) {
-	answered, verified := snap.Service.Value.Computer, in.Identity.Binding.ComputerName
-	if spec, _ := cmd.Method.Spec(); spec.Target != remedy.Guest || answered == "" || wmi.SameComputer(answered, verified) {
+	answered := snap.Service.Value.Computer
+	verified := in.Identity.Binding.ComputerName
+	spec, _ := cmd.Method.Spec()
+	if spec.Target != remedy.Guest || answered == "" || wmi.SameComputer(answered, verified) {
 		return Verdict{}, false
 	}
 	return hold("other_machine", in.retrySoon(), "computer %s answers at the guest's address instead of %s", answered, verified).
@@ -154,8 +170,11 @@ func (in *Input) checkRole(snap *evidence.Snapshot, cmd remedy.Command, owner st
 		return hold("vm_state", in.retrySoon(), "the VM is now %s, not running", snap.Host.Value.State), true
 	}
 	return in.placed(snap, owner, stage{state: func(g wmi.Group) (Verdict, bool) {
-		well := g.State == wmi.GroupOnline || cmd.Method != remedy.MoveGroup && in.machineRuns(snap, g)
-		return hold("group_state", in.retrySoon(), "the clustered role is now %s", g.State), !well
+		runsEnough := in.machineRuns(snap, g)
+		if cmd.Method == remedy.MoveGroup {
+			runsEnough = g.State == wmi.GroupOnline
+		}
+		return hold("group_state", in.retrySoon(), "the clustered role is now %s", g.State), !runsEnough
 	}})
 }
 

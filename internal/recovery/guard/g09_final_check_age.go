@@ -34,19 +34,21 @@ func ActsOn(cmd remedy.Command, own string) (last evidence.Field, others time.Du
 	return evidence.FieldService, maxOtherAgeInGuest
 }
 
-// Deadline returns the last moment at which a command may leave after this final check, and the answer that sets it. If what the command acts
-// on did not answer, MaxReadAge counts for all the others.
+// Deadline returns the last moment at which a command may leave after this final check, and the answer that sets it. If what the
+// command acts on did not answer, MaxReadAge counts for all the others.
 func Deadline(snap *evidence.Snapshot, cmd remedy.Command) (at time.Time, by evidence.Answer) {
 	field, limit := ActsOn(cmd, snap.Service.Value.Name)
 	last, others, ok := snap.Split(field, cmd.Node)
 	if ok {
-		at, by = last.End().Add(MaxReadAge), last
+		at = last.End().Add(MaxReadAge)
+		by = last
 	} else {
 		limit = MaxReadAge
 	}
 	for _, a := range others {
 		if end := a.End().Add(limit); at.IsZero() || end.Before(at) {
-			at, by = end, a
+			at = end
+			by = a
 		}
 	}
 	return at, by
@@ -98,7 +100,10 @@ func (in *Input) ago(snap *evidence.Snapshot) string {
 // Oldest is when the oldest reading began on which the final check rests.
 func Oldest(r *evidence.Snapshot) (oldest time.Time) {
 	for _, a := range r.Answers() {
-		if a.Known() && (oldest.IsZero() || a.At.Before(oldest)) {
+		if !a.Known() {
+			continue
+		}
+		if oldest.IsZero() || a.At.Before(oldest) {
 			oldest = a.At
 		}
 	}

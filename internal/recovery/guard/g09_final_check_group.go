@@ -34,10 +34,10 @@ func (in *Input) movable(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
 	case in.class().GuestDead && snap.Host.Value.Heartbeat == wmi.HeartbeatOK:
 		return refuse("heartbeat", "the guest's heartbeat is OK again")
 	}
-	if v, over := in.over(snap); over && in.class().Hangs { // its health reports may have resumed
+	if v, over := in.faultOver(snap); over && in.class().Hangs { // its health reports may have resumed
 		return v
 	}
-	if v, taken := in.taken(snap); taken && in.ran() && cmd.Boots() {
+	if v, taken := in.beingStopped(snap); taken && in.serverRuns() && cmd.Boots() {
 		return v
 	}
 	return in.movableTo(snap, cmd)
@@ -67,8 +67,8 @@ func (in *Input) fallen(snap *evidence.Snapshot, _ remedy.Command, owner string)
 	return in.placed(snap, owner, stage{
 		// wherever it runs, nothing has to be started any more
 		early: func(g wmi.Group) (Verdict, bool) {
-			return refuse(reasonDone, "the clustered role is %s now: somebody else has started it",
-				g.State), g.State == wmi.GroupOnline || g.State == wmi.GroupPending
+			started := g.State == wmi.GroupOnline || g.State == wmi.GroupPending
+			return refuse(reasonDone, "the clustered role is %s now: somebody else has started it", g.State), started
 		},
 		state: func(g wmi.Group) (Verdict, bool) {
 			if g.State != wmi.GroupFailed && g.State != wmi.GroupOffline {

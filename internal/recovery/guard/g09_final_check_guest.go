@@ -12,7 +12,7 @@ import (
 // stoppable checks that the service can be read and that the fault remains: otherwise no dependent service is stopped. The
 // subject's own service must still be running when it is stopped.
 func (in *Input) stoppable(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
-	if v, over := in.over(snap); over {
+	if v, over := in.faultOver(snap); over {
 		return v
 	}
 	if !snap.Service.Known() {
@@ -29,7 +29,7 @@ func (in *Input) stoppable(snap *evidence.Snapshot, cmd remedy.Command) Verdict 
 
 // terminable checks that the process is the one of the plan, that the fault remains, and that nobody has begun to stop it.
 func (in *Input) terminable(snap *evidence.Snapshot, cmd remedy.Command) Verdict {
-	if v, over := in.over(snap); over {
+	if v, over := in.faultOver(snap); over {
 		return v
 	}
 	switch p := snap.Process; {
@@ -41,15 +41,15 @@ func (in *Input) terminable(snap *evidence.Snapshot, cmd remedy.Command) Verdict
 	case p.Value.ID != cmd.PID || !p.Value.Created.Equal(cmd.Created):
 		return refuse("gone", "process %d, which began at %s, has ended", cmd.PID, in.clock(cmd.Created))
 	}
-	if v, taken := in.taken(snap); taken {
+	if v, taken := in.beingStopped(snap); taken {
 		return v
 	}
 	return pass("process %d is still the one of the plan (read %s before)", cmd.PID, in.ago(snap))
 }
 
-// taken says right before a SQL Server is terminated whether somebody has begun to stop it: its service is no longer running.
+// beingStopped says right before a SQL Server is terminated whether somebody has begun to stop it: its service is no longer running.
 // The second result is false if it is.
-func (in *Input) taken(snap *evidence.Snapshot) (Verdict, bool) {
+func (in *Input) beingStopped(snap *evidence.Snapshot) (Verdict, bool) {
 	switch s := snap.Service; {
 	case !s.Known():
 		return hold(reasonUnreadable, in.retrySoon(), "cannot read service %s again: %s", in.Service, s.Describe()), true
@@ -60,8 +60,8 @@ func (in *Input) taken(snap *evidence.Snapshot) (Verdict, bool) {
 	return Verdict{}, false
 }
 
-// ran reports whether the service is running in this class of fault.
-func (in *Input) ran() bool { return in.class().Server == ServerRuns }
+// serverRuns reports whether the service is running in this class of fault.
+func (in *Input) serverRuns() bool { return in.class().Server == ServerRuns }
 
 // decidedOn is the snapshot from which Hypervigil itself has planned a first command; nil for any other command.
 func (in *Input) decidedOn() *evidence.Snapshot {
@@ -126,7 +126,8 @@ func (in *Input) startable(snap *evidence.Snapshot, cmd remedy.Command) Verdict 
 	switch service.Value.State {
 	case wmi.ServiceStopped:
 		stoppedCleanly := cmd.Service == in.Service && service.Value.ExitCode == wmi.ExitOK && !in.StoppedByUs
-		if stoppedCleanly && (in.ran() || in.stoppedSincePlan(snap)) {
+		stoppedBySomebody := stoppedCleanly && (in.serverRuns() || in.stoppedSincePlan(snap))
+		if stoppedBySomebody {
 			return refuse(reasonStopped, "somebody stopped service %s since the plan was made", cmd.Service)
 		}
 		if stoppedCleanly && in.lacksLog(snap) {
@@ -147,24 +148,26 @@ func (in *Input) startable(snap *evidence.Snapshot, cmd remedy.Command) Verdict 
 	return pass("service %s is still stopped (read %s before)", cmd.Service, in.ago(snap))
 }
 
-// over says right before a command whether the fault is over: somebody can log in, or, if a login proves nothing, SQL Server
+// faultOver says right before a command whether the fault is over: somebody can log in, or, if a login proves nothing, SQL Server
 // reports no error. The second result is false if the fault remains.
-func (in *Input) over(snap *evidence.Snapshot) (Verdict, bool) {
-	l, d := snap.Login, snap.Diagnostics
+func (in *Input) faultOver(snap *evidence.Snapshot) (Verdict, bool) {
 	if in.Subject.Fault.ByHand() { // there is no fault
 		return Verdict{}, false
 	}
 	if gone := in.class().gone; gone != nil {
 		return gone(in, snap)
 	}
-	switch {
-	case l.Known() && l.Value.Up:
-		return refuse("login", "%s again", in.Subject.Works()), true
-	case !l.Known():
-		return hold(reasonUnreadable, in.retrySoon(), "cannot try %s again: %s", in.Subject.Test(), l.Describe()), true
+	login := snap.Login
+	if !login.Known() {
+		return hold(reasonUnreadable, in.retrySoon(), "cannot try %s again: %s", in.Subject.Test(), login.Describe()), true
 	}
-	if v, may := stillServing(d, snap.Started); may && in.class().Hangs && in.usesHealthReport() && !in.approvedThough(v, snap) {
-		return refuse(v.Reason, "%s", v.Detail), true
+	if login.Value.Up {
+		return refuse("login", "%s again", in.Subject.Works()), true
+	}
+	serverHangs := in.class().Hangs && in.usesHealthReport()
+	serving, mayServe := stillServing(snap.Diagnostics, snap.Started)
+	if serverHangs && mayServe && !in.approvedThough(serving, snap) {
+		return refuse(serving.Reason, "%s", serving.Detail), true
 	}
 	return Verdict{}, false
 }
@@ -179,6 +182,9 @@ func (in *Input) approvedThough(works Verdict, snap *evidence.Snapshot) bool {
 	if knew(reasonSpeaks) {
 		return true
 	}
-	accepted := knew(reasonUnheard) || knew(reasonServesOthers)
-	return works.Reason == reasonUnheard && (accepted || !Hung(snap))
+	if works.Reason != reasonUnheard {
+		return false
+	}
+	doubtApproved := knew(reasonUnheard) || knew(reasonServesOthers)
+	return doubtApproved || !Hung(snap)
 }

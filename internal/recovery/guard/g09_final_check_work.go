@@ -86,8 +86,8 @@ func (in *Input) backupSince(cmd remedy.Command) Verdict {
 	}
 	for _, instance := range in.endangered() {
 		w := in.VMStats.Work[instance]
-		busy := w.Value.Backup || w.Value.Restore || w.Value.Recovering
-		if busy && w.At.After(in.Planned.Add(-pollDelay)) {
+		sincePlan := w.At.After(in.Planned.Add(-pollDelay))
+		if w.Value.Busy() && sincePlan {
 			return refuse(reasonWorkBegan, "instance %s has begun a backup, a restore or a recovery", instance)
 		}
 	}

@@ -12,10 +12,10 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 )
 
-func oneControllerGuard() Guard {
+func otherAutomationGuard() Guard {
 	return Guard{
-		ID: "G11", Name: "other automation", Check: oneController, DryRun: laterController, ByHand: controllerByHand,
-		Needs: (*Input).controllerNeeds,
+		ID: "G11", Name: "other automation", Check: otherAutomation, DryRun: otherAutomationLater, ByHand: otherAutomationByHand,
+		Needs: (*Input).otherAutomationNeeds,
 		Hint:  "wait for the other tool; if it does nothing, run the proposed commands yourself",
 		Means: map[string]Meaning{"failover_cluster_instance": GuestsRecover, "availability_groups": GuestsRecover},
 		Problems: map[string]string{
@@ -30,10 +30,11 @@ func oneControllerGuard() Guard {
 	}
 }
 
-func (in *Input) controllerNeeds() []evidence.Field {
+func (in *Input) otherAutomationNeeds() []evidence.Field {
 	list := []evidence.Field{evidence.FieldViews, evidence.FieldLogin}
 	list = add(list, in.Rung.Kind() == config.OnService, evidence.FieldRecovery, evidence.FieldEvents, evidence.FieldService)
-	list = add(list, in.class().Server == ServerEnded && !in.ofService() && in.startsReplicas(), evidence.FieldGuestGroups, evidence.FieldEvents)
+	startsReplica := in.class().Server == ServerEnded && !in.ofService() && in.startsReplicas()
+	list = add(list, startsReplica, evidence.FieldGuestGroups, evidence.FieldEvents)
 	list = add(list, in.Rung.Acts(config.OnVM), evidence.FieldMonitoring, evidence.FieldHost, evidence.FieldSiblings)
 	return add(list, in.moving(), evidence.FieldPlacement, evidence.FieldSiblings)
 }
@@ -44,27 +45,26 @@ func (in *Input) startsReplicas() bool {
 	return in.Policy.StartReplicas && slices.ContainsFunc(slices.Collect(maps.Values(in.Identity.Baseline)), hadr)
 }
 
-// laterController is G11 while everything is healthy. Waits for another tool pass by themselves, so that they do not count
+// otherAutomationLater is G11 while everything is healthy. Waits for another tool pass by themselves, so that they do not count
 // against readiness.
-func laterController(in *Input) Verdict {
+func otherAutomationLater(in *Input) Verdict {
 	const longAgo = 24 * time.Hour // longer than any wait for another tool
 	later := *in
-	later.Opened, later.StartsAt = in.Opened.Add(-longAgo), in.StartsAt.Add(-longAgo)
-	return oneController(&later)
+	later.Opened = in.Opened.Add(-longAgo)
+	later.StartsAt = in.StartsAt.Add(-longAgo)
+	return otherAutomation(&later)
 }
 
-// oneController is G11: only one tool may recover a fault, because two would undo each other. A SQL Server in a failover
-// cluster inside the guests, or in an availability group, is restarted and failed over by that cluster. Whether the cluster
-// of the hosts recovers a guest or a network fault is one of its settings (CheckHeartbeat, ClusterMonitored). If it does,
-// Hypervigil acts only after the cluster's time is over, and not at all while the setting is unknown.
+// otherAutomation is G11. It passes if no other tool may act on the fault, or if that tool's time is over. Two tools would undo
+// each other's work. Which tools count depends on what the action does.
 //
 // The restart by SQL Server Agent (SqlServerRestart, which exists only in the registry) needs no check: G8 waits a second for
 // a service that comes back, G9 starts none that is running, and a second start has no effect. Two settings of the VM's cluster
 // resource do not matter either: RestartAction, because the cluster ends a guest without a heartbeat whatever it does next, and
 // ShutdownAction, which is about a shutdown of the host. The recovery actions of dependent services do not matter, because
 // those services are stopped cleanly.
-func oneController(in *Input) Verdict {
-	if v := in.itemController(); v.Outcome != Pass {
+func otherAutomation(in *Input) Verdict {
+	if v := in.monitoredItem(); v.Outcome != Pass {
 		return v
 	}
 	spec, known := remedy.SpecOf(in.Rung)
@@ -72,55 +72,77 @@ func oneController(in *Input) Verdict {
 	case !known:
 		return refuse("unknown_rung", "unknown action %q", in.Rung)
 	case in.ofService():
-		if v := in.ownService(); v.Outcome != Pass || in.ran() { // an orderly stop runs no recovery action
-			return v
-		}
-		return in.serviceController()
+		return in.serviceAutomation()
 	case in.Rung.Kind() == config.OnService:
-		if _, ok := in.Identity.Baseline[in.Subject.Instance]; !ok {
-			return refuse(reasonNeverRead, "it is unknown whether instance %s belongs to a failover cluster", in.Subject.Instance).withHint(unreadHelp)
-		}
-		if v := in.insideController(in.Subject.Instance); v.Outcome != Pass {
-			return v
-		}
-		if in.Rung.Kills(in.Subject.Fault) {
-			return in.afterwards()
-		}
-		return in.serviceController()
+		return in.instanceAutomation()
 	case in.Rung.Acts(config.OnVM) && in.moving(): // it restarts and moves, so that both checks apply
-		if v := in.guestController(); v.Outcome != Pass {
+		if v := in.restartAutomation(); v.Outcome != Pass {
 			return v
 		}
-		return in.moveController()
+		return in.moveAutomation()
 	case in.moving():
-		return in.moveController()
+		return in.moveAutomation()
 	case spec.Destructive:
-		return in.guestController()
+		return in.restartAutomation()
 	}
 	return pass("the cluster goes first for a lost host (G12)") // the VM does not run, and is started
 }
 
-// controllerByHand is G11 for an action by hand. The cluster inside the guests would undo it, and so it is not allowed for
+// serviceAutomation is G11 for the restart of a service other than SQL Server. The guest must be no cluster node. If the service
+// has ended, Windows goes first.
+func (in *Input) serviceAutomation() Verdict {
+	v := in.guestIsNoNode()
+	if v.Outcome != Pass {
+		return v
+	}
+	if in.serverRuns() { // it is stopped in an orderly way, which runs no recovery action
+		return v
+	}
+	return in.windowsFirst()
+}
+
+// instanceAutomation is G11 for the restart of one SQL Server. No cluster inside the guests may manage it. If it has ended,
+// Windows goes first. If Hypervigil has to end it, Windows must do no more than restart it.
+func (in *Input) instanceAutomation() Verdict {
+	instance := in.Subject.Instance
+	if _, read := in.Identity.Baseline[instance]; !read {
+		return unknownInstance(instance)
+	}
+	if v := in.noGuestCluster(instance); v.Outcome != Pass {
+		return v
+	}
+	if in.kills() {
+		return in.recoveryAfterKill()
+	}
+	return in.windowsFirst()
+}
+
+// unknownInstance refuses an action that hits an instance whose settings were never read.
+func unknownInstance(name string) Verdict {
+	return refuse(reasonNeverRead, "it is unknown whether instance %s belongs to a failover cluster", name).withHint(unreadHelp)
+}
+
+// otherAutomationByHand is G11 for an action by hand. The cluster inside the guests would undo it, and so it is not allowed for
 // instances of a failover cluster. Availability groups may fail over, which an operator can accept.
-func controllerByHand(in *Input) Verdict {
+func otherAutomationByHand(in *Input) Verdict {
 	if in.ofService() {
-		return mostRestrictive(in.itemController(), in.ownService())
+		return mostRestrictive(in.monitoredItem(), in.guestIsNoNode())
 	}
 	names := in.Instances
 	if in.Rung.Kind() == config.OnService {
 		names = []string{in.Subject.Instance}
 	}
-	verdicts := []Verdict{in.itemController()}
+	verdicts := []Verdict{in.monitoredItem()}
 	if in.notLive() {
 		verdicts = append(verdicts, in.unlessConfirmed(reasonNotLive, reasonNotLive, notLiveWhy))
 	}
 	for _, name := range names {
 		_, read := in.Identity.Baseline[name]
-		switch base := in.controlled(name); {
+		switch base := in.instanceSettings(name); {
 		case !read:
-			verdicts = append(verdicts, refuse(reasonNeverRead, "it is unknown whether instance %s belongs to a failover cluster", name).withHint(unreadHelp))
+			verdicts = append(verdicts, unknownInstance(name))
 		case base.Clustered:
-			verdicts = append(verdicts, in.insideController(name))
+			verdicts = append(verdicts, in.noGuestCluster(name))
 		case base.Hadr:
 			verdicts = append(verdicts, in.unlessConfirmed("availability_groups", "availability_groups/"+name,
 				"instance %s has availability groups, which may fail over", name))
@@ -132,13 +154,16 @@ func controllerByHand(in *Input) Verdict {
 // itemWait is how long the cluster gets after a monitored item in the VM failed. How long it takes is not documented.
 const itemWait = 5 * time.Minute
 
-// itemController is G11 for a service or event inside the guest that the cluster monitors (Add-ClusterVMMonitoredItem). Once
+// monitoredItem is G11 for a service or event inside the guest that the cluster monitors (Add-ClusterVMMonitoredItem). Once
 // the guest's own recovery actions are used up, the group's status shows an embedded failure, and the cluster restarts or
 // moves the VM (learn.microsoft.com, CLUSTER_RESOURCE_EMBEDDED_FAILURE_ACTION). If the cluster is set to do nothing, its time
 // simply passes.
-func (in *Input) itemController() Verdict {
+func (in *Input) monitoredItem() Verdict {
 	group, _, ok := in.groupNow()
-	if over := in.Opened.Add(itemWait); ok && group.Status&wmi.GroupEmbeddedFailure != 0 && (in.Opened.IsZero() || in.Now.Before(over)) {
+	itemFailed := ok && group.Status&wmi.GroupEmbeddedFailure != 0
+	over := in.Opened.Add(itemWait)
+	clusterHasTime := in.Opened.IsZero() || in.Now.Before(over)
+	if itemFailed && clusterHasTime {
 		return hold("vm_monitoring", over,
 			"the cluster has time until %s to recover the VM itself, because a service that it monitors in the VM has failed",
 			in.clock(over)).
@@ -153,16 +178,17 @@ const reasonNeverRead = "unread"
 const unreadHelp = "if SQL Server is down, recover it yourself; Hypervigil reads this only while the VM is healthy. " +
 	"/-/ready shows what is missing"
 
-// insideController checks that these instances belong to no failover cluster inside the guests and to no availability group.
-func (in *Input) insideController(instances ...string) Verdict {
+// noGuestCluster passes if none of these instances belongs to a failover cluster inside the guests. For one that has
+// availability groups, mayStartReplica decides.
+func (in *Input) noGuestCluster(instances ...string) Verdict {
 	for _, name := range instances {
-		switch base := in.controlled(name); {
+		switch base := in.instanceSettings(name); {
 		case base.Clustered:
 			return refuse("failover_cluster_instance",
 				"instance %s belongs to a failover cluster inside the guests, which restarts or fails it over", name).
 				withHint("use Failover Cluster Manager in the guests' cluster")
 		case base.Hadr:
-			if v := in.replicaController(name, base); v.Outcome != Pass {
+			if v := in.mayStartReplica(name, base); v.Outcome != Pass {
 				return v
 			}
 		}
@@ -170,8 +196,8 @@ func (in *Input) insideController(instances ...string) Verdict {
 	return pass("no cluster inside the guests manages %s", display.Plural(len(instances), "instance"))
 }
 
-// controlled is the proven baseline of an instance. If it answers now, its present settings count too.
-func (in *Input) controlled(name string) evidence.Baseline {
+// instanceSettings is the proven baseline of an instance. If it answers now, its present settings count too.
+func (in *Input) instanceSettings(name string) evidence.Baseline {
 	base := in.Identity.Baseline[name]
 	snap, _ := in.last()
 	login := snap.Siblings[name]
@@ -179,41 +205,43 @@ func (in *Input) controlled(name string) evidence.Baseline {
 		login = snap.Login
 	}
 	if login.Known() && login.Value.Up {
-		base.Clustered, base.Hadr = base.Clustered || login.Value.Clustered, base.Hadr || login.Value.Hadr
+		base.Clustered = base.Clustered || login.Value.Clustered
+		base.Hadr = base.Hadr || login.Value.Hadr
 	}
 	return base
 }
 
-// wholeController is insideController for every instance in the VM.
-func (in *Input) wholeController() Verdict {
+// noGuestClusterInVM is noGuestCluster for every instance in the VM.
+func (in *Input) noGuestClusterInVM() Verdict {
 	names := slices.Sorted(maps.Keys(in.Identity.Baseline))
 	for _, name := range in.Instances {
 		if !slices.Contains(names, name) {
-			return refuse(reasonNeverRead, "it is unknown whether instance %s belongs to a failover cluster", name).withHint(unreadHelp)
+			return unknownInstance(name)
 		}
 	}
 	if len(names) == 0 {
 		return refuse(reasonNeverRead, "it is unknown whether an instance in the VM belongs to a failover cluster").withHint(unreadHelp)
 	}
-	return in.insideController(names...)
+	return in.noGuestCluster(names...)
 }
 
 // guestMargin is how long it takes until the cluster's reaction to a lost heartbeat shows in the group's state.
 const guestMargin = 60 * time.Second
 
-// guestController is G11 for rungs that end the whole VM. If the cluster monitors the guest's heartbeat (CheckHeartbeat), it
+// restartAutomation is G11 for rungs that end the whole VM. If the cluster monitors the guest's heartbeat (CheckHeartbeat), it
 // restarts a dead guest itself. Its time counts from the incident's opening. Once it has begun to restart the group, the
 // group is not online (G19), and after the restart it gets the same time again.
-func (in *Input) guestController() Verdict {
-	if v := in.wholeController(); v.Outcome != Pass {
+func (in *Input) restartAutomation() Verdict {
+	if v := in.noGuestClusterInVM(); v.Outcome != Pass {
 		return v
 	}
 	snap, _ := in.last()
-	m := snap.Monitoring
+	monitoring := snap.Monitoring
 	switch {
-	case !m.Known():
-		return hold(reasonNeverRead, in.retrySoon(), "cannot read whether the cluster monitors the guest's heartbeat (CheckHeartbeat): %s", m.Why())
-	case !m.Value.On:
+	case !monitoring.Known():
+		return hold(reasonNeverRead, in.retrySoon(),
+			"cannot read whether the cluster monitors the guest's heartbeat (CheckHeartbeat): %s", monitoring.Why())
+	case !monitoring.Value.On:
 		return pass("no instance in the VM is clustered, and the cluster does not monitor the guest's heartbeat")
 	case !in.class().GuestDead:
 		return pass("no instance in the VM is clustered; the cluster monitors the guest's heartbeat, but the guest answers")
@@ -222,14 +250,13 @@ func (in *Input) guestController() Verdict {
 	case !snap.Host.Known() || snap.Host.Value.Uptime == 0:
 		return hold(reasonNeverRead, in.retrySoon(), "cannot read from the host since when the VM is running: %s", snap.Host.Why())
 	}
-	since := in.Opened
-	if began := snap.Host.At.Add(-snap.Host.Value.Uptime); began.After(since) {
-		since = began
-	}
-	if over := since.Add(m.Value.Within + guestMargin); in.Now.Before(over) {
-		return hold("heartbeat_monitoring", over, "the cluster has time until %s to restart the VM itself, because it monitors the guest's heartbeat",
-			in.clock(over)).
+	vmStarted := snap.Host.At.Add(-snap.Host.Value.Uptime)
+	clusterTime := monitoring.Value.Within + guestMargin
+	over := later(vmStarted, in.Opened).Add(clusterTime)
+	if in.Now.Before(over) {
+		return hold("heartbeat_monitoring", over,
+			"the cluster has time until %s to restart the VM itself, because it monitors the guest's heartbeat", in.clock(over)).
 			withHint("wait; Hypervigil continues then. To let only Hypervigil handle this, set CheckHeartbeat of the VM's resource to 0")
 	}
-	return pass("the cluster monitors the guest's heartbeat but did nothing within %s", display.Duration(m.Value.Within+guestMargin))
+	return pass("the cluster monitors the guest's heartbeat but did nothing within %s", display.Duration(clusterTime))
 }

@@ -20,36 +20,42 @@ const (
 // notLive reports whether the rung is a live migration that would probably interrupt the VM.
 func (in *Input) notLive() bool { return in.NotLive && in.Rung == remedy.LiveMigrate }
 
-// moveController is G11 for rungs that move the VM to another node. No instance in it may belong to a cluster inside the
+// moveAutomation is G11 for rungs that move the VM to another node. No instance in it may belong to a cluster inside the
 // guests or to an availability group. If the cluster monitors the VM's network (ClusterMonitored) or balances load
 // (AutoBalancerMode), it goes first.
-func (in *Input) moveController() Verdict {
-	if v := in.wholeController(); v.Outcome != Pass {
+func (in *Input) moveAutomation() Verdict {
+	if v := in.noGuestClusterInVM(); v.Outcome != Pass {
 		return v
 	}
-	obeys := in.failback()
+	moveWorks := in.failback()
 	if in.notLive() {
-		obeys = propose(reasonNotLive, notLiveWhy).
+		moveWorks = propose(reasonNotLive, notLiveWhy).
 			withHint("move the VM in Failover Cluster Manager, or approve the action if SQL Server may pause; then run %s preflight conformance",
 				display.Program)
 	}
-	switch c := in.class(); {
-	case c.Starved:
-		return mostRestrictive(obeys, in.balancer())
-	case c.Reads(evidence.FieldUplinks):
-		return mostRestrictive(obeys, in.protectedNetwork())
+	hostOverloaded := in.class().Starved
+	networkLost := in.class().Reads(evidence.FieldUplinks)
+	switch {
+	case hostOverloaded:
+		return mostRestrictive(moveWorks, in.balancer())
+	case networkLost:
+		return mostRestrictive(moveWorks, in.protectedNetwork())
 	}
-	return mostRestrictive(obeys, pass("no cluster inside the guests manages an instance in the VM"))
+	return mostRestrictive(moveWorks, pass("no cluster inside the guests manages an instance in the VM"))
 }
 
 // protectedNetwork waits if the cluster monitors the VM's network.
 func (in *Input) protectedNetwork() Verdict {
 	snap, _ := in.last()
-	if m := snap.Placement.Value.Monitored; !snap.Placement.Known() || !m.Known() {
-		return hold(reasonNeverRead, in.retrySoon(), "cannot read whether the cluster monitors the VM's network (ClusterMonitored): %s", m.Why())
-	} else if m.Value && in.StartsAt.IsZero() {
+	monitored := snap.Placement.Value.Monitored
+	over := in.dated(in.StartsAt).Add(protectedNetwork)
+	switch {
+	case !snap.Placement.Known() || !monitored.Known():
+		return hold(reasonNeverRead, in.retrySoon(),
+			"cannot read whether the cluster monitors the VM's network (ClusterMonitored): %s", monitored.Why())
+	case monitored.Value && in.StartsAt.IsZero():
 		return hold(reasonNeverRead, in.retrySoon(), "the cluster may still move the VM itself: the alert has no start time")
-	} else if over := in.dated(in.StartsAt).Add(protectedNetwork); m.Value && in.Now.Before(over) {
+	case monitored.Value && in.Now.Before(over):
 		return hold("protected_network", over, "the cluster has time until %s to move the VM itself, because it monitors the VM's network",
 			in.clock(over))
 	}

@@ -15,18 +15,19 @@ import (
 // health check timeout").
 const takeover = 5 * time.Minute
 
-// replicaController is G11 for an instance with availability groups. They handle it themselves, except that a stopped
+// mayStartReplica is G11 for an instance with availability groups. They handle it themselves, except that a stopped
 // instance is started if the policy allows it. Failover belongs to the guests' cluster: none of its groups may be in the
 // middle of one, and a replica that takes over automatically goes first. Where the groups run is asked of the guests' cluster
 // in every snapshot, because a SQL Server that is down cannot say.
 //
 // A running replica is never stopped, whatever its problem: it may be the next primary, or the one that the primary waits
 // for.
-func (in *Input) replicaController(name string, base evidence.Baseline) Verdict {
-	switch starts := in.Rung == remedy.RestartService && !in.Rung.Kills(in.Subject.Fault); {
-	case !starts || !in.Policy.StartReplicas:
+func (in *Input) mayStartReplica(name string, base evidence.Baseline) Verdict {
+	onlyStarts := in.Rung == remedy.RestartService && !in.kills()
+	switch {
+	case !onlyStarts || !in.Policy.StartReplicas:
 		hint := "check whether its groups fail over, and otherwise recover it yourself"
-		if starts { // the setting allows nothing else
+		if onlyStarts { // the setting allows nothing else
 			hint += ". To let Hypervigil start it, set start_replicas: true in the policy"
 		}
 		return refuse("availability_groups", "instance %s has availability groups enabled, which may fail over by themselves", name).
@@ -35,15 +36,21 @@ func (in *Input) replicaController(name string, base evidence.Baseline) Verdict 
 		return refuse(reasonNeverRead, "it is unknown to which availability groups instance %s belongs", name).
 			withHint("grant the receiver's login VIEW ANY DEFINITION and VIEW SERVER STATE; %s", unreadHelp)
 	case slices.ContainsFunc(base.Groups, func(g evidence.AvailabilityGroup) bool { return g.ID == "" }):
-		return refuse(reasonNeverRead, "an availability group of instance %s belongs to no Windows cluster that could report where it runs", name).
+		return refuse(reasonNeverRead,
+			"an availability group of instance %s belongs to no Windows cluster that could report where it runs", name).
 			withHint("recover it yourself")
 	case len(base.Groups) == 0:
 		return pass("instance %s is in no availability group", name)
 	}
+	return in.noFailover(name, base.Groups)
+}
+
+// noFailover passes if none of an instance's availability groups is failing over, and none may still do so automatically.
+func (in *Input) noFailover(name string, groups []evidence.AvailabilityGroup) Verdict {
 	snap, _ := in.last()
-	now := snap.GuestGroups
-	if !now.Known() || in.Opened.IsZero() {
-		return hold(reasonNeverRead, in.retrySoon(), "cannot read where the availability groups of instance %s run: %s", name, now.Why()).
+	roles := snap.GuestGroups
+	if !roles.Known() || in.Opened.IsZero() {
+		return hold(reasonNeverRead, in.retrySoon(), "cannot read where the availability groups of instance %s run: %s", name, roles.Why()).
 			withHint("recover it yourself; or start the guest's cluster service, or run Grant-ClusterAccess -ReadOnly in the guests' cluster")
 	}
 	// The incident and its alert may be about an earlier failure of the service: the guest's log has the latest.
@@ -53,23 +60,34 @@ func (in *Input) replicaController(name string, base evidence.Baseline) Verdict 
 		ended = in.StopEvent.Down
 	}
 	over := later(later(in.Opened, in.StartsAt), ended).Add(takeover)
-	for _, ag := range base.Groups {
-		n := slices.IndexFunc(now.Value, func(g wmi.Group) bool { return strings.EqualFold(strings.Trim(ag.ID, "{}"), g.ID) })
-		if n < 0 || now.Value[n].Owner == "" || now.Value[n].State == wmi.GroupUnknown {
+	for _, ag := range groups {
+		role, reported := roleOf(ag, roles.Value)
+		if !reported {
 			return hold(reasonNeverRead, in.retrySoon(), "the guests' cluster does not report where availability group %s runs", ag.Name).
 				withHint("recover it yourself")
 		}
-		g := now.Value[n]
-		elsewhere := !strings.EqualFold(g.Owner, in.Identity.Binding.ComputerName) &&
-			(g.State == wmi.GroupOnline || g.State == wmi.GroupPartialOnline)
+		online := role.State == wmi.GroupOnline || role.State == wmi.GroupPartialOnline
+		runsElsewhere := online && !strings.EqualFold(role.Owner, in.Identity.Binding.ComputerName)
 		switch {
-		case g.State == wmi.GroupPending:
+		case role.State == wmi.GroupPending:
 			return hold("group_failover", in.retrySoon(), "availability group %s is failing over or coming online", ag.Name)
-		case ag.Automatic && !elsewhere && in.Now.Before(over):
+		case ag.Automatic && !runsElsewhere && in.Now.Before(over):
 			return hold("group_takeover", over, "another replica of availability group %s may take over automatically until %s",
 				ag.Name, in.clock(over)).
 				withHint("wait, or fail the group over yourself")
 		}
 	}
 	return pass("no availability group of instance %s is failing over", name)
+}
+
+// roleOf finds an availability group among the roles of the guests' cluster. reported is false if the role, its owner or its state
+// is missing.
+func roleOf(ag evidence.AvailabilityGroup, roles []wmi.Group) (role wmi.Group, reported bool) {
+	id := strings.Trim(ag.ID, "{}")
+	for _, role := range roles {
+		if strings.EqualFold(id, role.ID) {
+			return role, role.Owner != "" && role.State != wmi.GroupUnknown
+		}
+	}
+	return wmi.Group{}, false
 }

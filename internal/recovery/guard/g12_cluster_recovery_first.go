@@ -28,11 +28,9 @@ func clusterFirstGuard() Guard {
 // Every fault that shows only as silence waits until the cluster can have detected a dead host, because until then even the
 // other nodes report that host as up.
 func clusterFirst(in *Input) Verdict {
-	delay, threshold := in.Info.SameSubnetDelay, in.Info.SameSubnetThreshold
-	if d := in.Info.CrossSubnetDelay * time.Duration(in.Info.CrossSubnetThreshold); d > delay*time.Duration(threshold) {
-		delay, threshold = in.Info.CrossSubnetDelay, in.Info.CrossSubnetThreshold
-	}
-	heartbeat := delay * time.Duration(threshold)
+	sameSubnet := heartbeat(in.Info)
+	crossSubnet := in.Info.CrossSubnetDelay * time.Duration(in.Info.CrossSubnetThreshold)
+	heartbeat := max(sameSubnet, crossSubnet)
 	if !in.class().Silent {
 		return pass("the host answered after the fault, so the cluster has nothing to recover")
 	}

@@ -20,7 +20,8 @@ func holdOff(in *Input) Verdict {
 	}
 	over := in.Started.Add(in.HoldOff)
 	if in.Now.Before(over) {
-		return hold("hold_off", over, "Hypervigil started only %s ago (hold_off is %s)", display.AtLeast(in.Now.Sub(in.Started)), display.Duration(in.HoldOff))
+		return hold("hold_off", over, "Hypervigil started only %s ago (hold_off is %s)",
+			display.AtLeast(in.Now.Sub(in.Started)), display.Duration(in.HoldOff))
 	}
 	if in.Samples < minSamples {
 		return hold("samples", in.retrySoon(), "Hypervigil has read the cluster only %s since its start (%d required)",

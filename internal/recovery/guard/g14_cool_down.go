@@ -28,7 +28,8 @@ func coolDown(in *Input) Verdict {
 		if in.ofService() {
 			check = in.Service
 		}
-		return refuse("latched", "automatic recovery of %s is off after a failed action, until you allow it again (incident %s)", in.limited(), in.Latched).
+		return refuse("latched", "automatic recovery of %s is off after a failed action, until you allow it again (incident %s)",
+			in.limited(), in.Latched).
 			withHint("check %s, then run:", check).withCommand("%s allow %s", display.Program, display.Shell(in.Latched))
 	}
 	var ended, lost time.Time
@@ -65,7 +66,10 @@ func coolDown(in *Input) Verdict {
 // sharesLimits reports whether an attempt counts for the subject's cool-down and action limits. A VM shares them with its SQL Servers. Each
 // other service has its own.
 func (in *Input) sharesLimits(a Attempt) bool {
-	return a.VM == in.Subject.VM && (!in.ofService() || a.Instance == in.Subject.Instance)
+	if a.VM != in.Subject.VM {
+		return false
+	}
+	return !in.ofService() || a.Instance == in.Subject.Instance
 }
 
 // limited is what the subject's limits belong to.
@@ -79,8 +83,9 @@ func (in *Input) limited() string {
 // startsBeside reports whether the action would start a SQL Server that is down, after the restart of another one in the same VM. The
 // two do not disturb each other, and often stop together.
 func (in *Input) startsBeside(a Attempt) bool {
-	return in.class().Server == ServerEnded && in.Rung == remedy.RestartService &&
-		a.Rung == remedy.RestartService && a.Instance != in.Subject.Instance
+	onlyStarts := in.class().Server == ServerEnded && in.Rung == remedy.RestartService
+	restartedAnother := a.Rung == remedy.RestartService && a.Instance != in.Subject.Instance
+	return onlyStarts && restartedAnother
 }
 
 // coolDownByHand is G14 for an action by hand: only an action that is running, or that may still be carried out, stops it.
@@ -88,7 +93,8 @@ func coolDownByHand(in *Input) Verdict {
 	policy := *in.Policy
 	policy.Limits.CoolDown = 0
 	byHand := *in
-	byHand.Latched, byHand.Policy = "", &policy
+	byHand.Latched = ""
+	byHand.Policy = &policy
 	if v := coolDown(&byHand); v.Outcome != Pass {
 		return v
 	}

@@ -15,7 +15,8 @@ func budgetGuard() Guard {
 		Hint:  "find out why recovery keeps failing, then run the proposed commands yourself",
 		Means: map[string]Meaning{"failovers_unseen": OfReceiver},
 		Problems: map[string]string{
-			"failovers": "The cluster allows no further failover of the VM.", "failovers_unread": "It is unknown how many failovers of the VM the cluster allows.",
+			"failovers":        "The cluster allows no further failover of the VM.",
+			"failovers_unread": "It is unknown how many failovers of the VM the cluster allows.",
 		},
 	}
 }
@@ -51,7 +52,12 @@ func budget(in *Input) Verdict {
 	for _, lim := range limits {
 		counted := func(past []Attempt) (n int) {
 			for _, p := range past {
-				if in.sharesLimits(p) && p.ByHand == "" && in.Now.Sub(in.begun(p)) < lim.within && lim.counts(p) {
+				automatic := p.ByHand == ""
+				recent := in.Now.Sub(in.begun(p)) < lim.within
+				if !automatic || !recent {
+					continue
+				}
+				if in.sharesLimits(p) && lim.counts(p) {
 					n++
 				}
 			}

@@ -26,9 +26,13 @@ func rate(in *Input) Verdict {
 		return v
 	}
 	var in10m, in1h int
-	first10m, first1h := in.Now, in.Now
+	first10m := in.Now
+	first1h := in.Now
 	for _, p := range in.Attempts {
-		if p.VM.Cluster != in.Subject.Cluster || p.ByHand != "" || in.ofService() && !p.OfService {
+		if p.VM.Cluster != in.Subject.Cluster || p.ByHand != "" {
+			continue
+		}
+		if in.ofService() && !p.OfService {
 			continue
 		}
 		begun := in.begun(p)

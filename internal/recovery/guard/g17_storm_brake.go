@@ -87,7 +87,9 @@ func (in *Input) networkFails() (string, bool) {
 // A VM that has been waiting for an operator is no sign of a common cause, and says nothing about the others.
 func (in *Input) failing() (failed []string, watched int, many bool) {
 	snap, _ := in.last()
-	owner, working, workingHere := in.owner(), snap.StormCheck.Value.Unlisted, 0
+	owner := in.owner()
+	working := snap.StormCheck.Value.Unlisted
+	workingHere := 0
 	var stopped []string
 	add := func(vm string) {
 		if in.StoppedOnPurpose != nil && in.StoppedOnPurpose(vm) {
@@ -101,7 +103,7 @@ func (in *Input) failing() (failed []string, watched int, many bool) {
 		if in.LeftToOperator != nil && in.LeftToOperator(s.VM) {
 			continue
 		}
-		if s.Sick || in.OtherVMAlerting != nil && in.OtherVMAlerting(s.VM) {
+		if s.Sick || in.alerting(s.VM) {
 			add(s.VM)
 			continue
 		}
@@ -110,14 +112,20 @@ func (in *Input) failing() (failed []string, watched int, many bool) {
 			workingHere++
 		}
 	}
-	if 2*working < working+len(failed)+len(stopped) {
+	fewerThanHalfWork := working < len(failed)+len(stopped)
+	if fewerThanHalfWork {
 		for n, vm := range stopped {
 			failed = slices.Insert(failed, n, vm+" (stopped on purpose)")
 		}
 	}
 	watched = working + len(failed)
-	return failed, watched, len(failed) >= stormVMs && (len(failed)*100 > stormPercent*watched || workingHere == 0)
+	largeShare := len(failed)*100 > stormPercent*watched
+	widespread := largeShare || workingHere == 0
+	return failed, watched, len(failed) >= stormVMs && widespread
 }
+
+// alerting reports whether another VM has an alert about a fault that a connection does not show.
+func (in *Input) alerting(vm string) bool { return in.OtherVMAlerting != nil && in.OtherVMAlerting(vm) }
 
 // StormHold reports whether the storm brake of a cluster is engaged, given when a storm was last seen.
 func StormHold(seen, now time.Time) bool { return !seen.IsZero() && now.Before(seen.Add(stormClean)) }

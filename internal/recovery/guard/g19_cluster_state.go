@@ -22,9 +22,13 @@ func clusterGateGuard() Guard {
 		Hint:  "look at Get-ClusterNode and Get-ClusterGroup; Hypervigil continues when the cluster is stable",
 		Means: map[string]Meaning{reasonNoTarget: NoOtherNode},
 		Problems: map[string]string{
-			reasonNoTarget: noTargetProblem, "update_run": "The cluster is under maintenance.", "joining": "A node is joining the cluster.",
-			"mixed_level": "The upgrade of the cluster is not finished.", "no_quorum": "The cluster has no quorum.",
-			"views_differ": "The nodes of the cluster do not agree.", "group_state": "The clustered role of the VM is not online.",
+			reasonNoTarget: noTargetProblem,
+			"update_run":   "The cluster is under maintenance.",
+			"joining":      "A node is joining the cluster.",
+			"mixed_level":  "The upgrade of the cluster is not finished.",
+			"no_quorum":    "The cluster has no quorum.",
+			"views_differ": "The nodes of the cluster do not agree.",
+			"group_state":  "The clustered role of the VM is not online.",
 		},
 	}
 }
@@ -41,7 +45,8 @@ func clusterGate(in *Input, snap *evidence.Snapshot) Verdict {
 	for reading := range snap.KnownViews() {
 		v := reading.Value
 		if !answered {
-			first, answered = v, true
+			first = v
+			answered = true
 			continue
 		}
 		if what, differ := differs(first, v, in.Group); differ {
@@ -120,7 +125,8 @@ func (in *Input) stumbled(snap *evidence.Snapshot, left wmi.View) (node string, 
 		}
 		failure := snap.Views[name].Failure
 		_, disagreed := differs(left, before.Value, in.Group)
-		if failure == dial.Other || (failure == dial.QueryTimeout && disagreed) {
+		hidesDisagreement := failure == dial.QueryTimeout && disagreed
+		if failure == dial.Other || hidesDisagreement {
 			nodes = append(nodes, name)
 		}
 	}
@@ -171,10 +177,14 @@ func (in *Input) mayMove(snap *evidence.Snapshot, view wmi.View, group wmi.Group
 // reports the VM as running. The group's other resources matter to a move, but not to an action on the VM where it is. A group is
 // also partially online for a moment of each live migration.
 func (in *Input) machineRuns(snap *evidence.Snapshot, group wmi.Group) bool {
-	vm := snap.Host
-	return group.State == wmi.GroupOnline ||
-		group.State == wmi.GroupPartialOnline && vm.Known() && vm.Value.State == wmi.VMRunning && vm.Value.Host == group.Owner &&
-			strings.EqualFold(vm.Value.ID, in.Identity.Binding.VMID) && !vm.Value.Migrating()
+	if group.State != wmi.GroupPartialOnline {
+		return group.State == wmi.GroupOnline
+	}
+	vm := snap.Host.Value
+	reportedByOwner := snap.Host.Known() && vm.Host == group.Owner
+	verified := strings.EqualFold(vm.ID, in.Identity.Binding.VMID)
+	running := vm.State == wmi.VMRunning && !vm.Migrating()
+	return reportedByOwner && verified && running
 }
 
 // restartTime is how long a node that went down while paused or drained counts as restarting. Cluster-Aware Updating may wait
@@ -184,8 +194,11 @@ const restartTime = time.Hour
 
 // restarts reports whether a node that is down was paused or drained before.
 func (in *Input) restarts(node string) bool {
-	since, worked := in.DrainedNodes[node]
-	return worked && (since.IsZero() || in.Now.Sub(since) < restartTime)
+	downSince, drained := in.DrainedNodes[node]
+	if !drained {
+		return false
+	}
+	return downSince.IsZero() || in.Now.Sub(downSince) < restartTime
 }
 
 // differs names what two views disagree about.

@@ -57,8 +57,10 @@ func destinationGuard() Guard {
 		Hint:  "fix the cause on one of the nodes, or move the VM yourself",
 		Means: map[string]Meaning{reasonNoTarget: NoOtherNode},
 		Problems: map[string]string{
-			reasonNoTarget: noTargetProblem, reasonMaintained: "Each node that could take over the VM is in maintenance.",
-			reasonSharedRole: "The clustered role has other VMs.", reasonMateSpared: "The clustered role has a VM that is never touched.",
+			reasonNoTarget:   noTargetProblem,
+			reasonMaintained: "Each node that could take over the VM is in maintenance.",
+			reasonSharedRole: "The clustered role has other VMs.",
+			reasonMateSpared: "The clustered role has a VM that is never touched.",
 		},
 	}
 }
@@ -141,11 +143,14 @@ func (in *Input) placementFailure() string {
 func Destination(in Input) (node string, list []Candidate, ok bool) {
 	snap, read := in.last()
 	owner := in.owner()
-	if !read || !snap.Placement.Known() || len(snap.Placement.Value.Nodes) == 0 || owner == "" {
+	placementKnown := read && snap.Placement.Known() && len(snap.Placement.Value.Nodes) > 0
+	if !placementKnown || owner == "" {
 		return "", nil, false
 	}
 	if in.ByHand != nil {
-		in.Owners, in.Attempts = nil, nil // an operator knows why the VM left a node
+		// An operator knows why the VM left a node.
+		in.Owners = nil
+		in.Attempts = nil
 	}
 	p := snap.Placement.Value
 	nodes := slices.Clone(p.Nodes)
@@ -160,8 +165,12 @@ func Destination(in Input) (node string, list []Candidate, ok bool) {
 		if in.class().Starved {
 			load = in.busier(a.Name, b.Name, snap)
 		}
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), load, cmp.Compare(p.Hosts[b.Name].Value.MemoryFree, p.Hosts[a.Name].Value.MemoryFree),
-			cmp.Compare(a.Name, b.Name))
+		return cmp.Or(
+			cmp.Compare(rank(a), rank(b)),
+			load,
+			cmp.Compare(p.Hosts[b.Name].Value.MemoryFree, p.Hosts[a.Name].Value.MemoryFree),
+			cmp.Compare(a.Name, b.Name),
+		)
 	})
 	for _, n := range nodes {
 		c := Candidate{Node: n.Name}
@@ -169,14 +178,19 @@ func Destination(in Input) (node string, list []Candidate, ok bool) {
 		switch {
 		case c.Reason != "":
 		case in.outOfMaintenance(n.Name).Stops():
-			c.Reason, c.Detail = reasonMaintained, "is in maintenance until "+in.clock(in.MaintainedNodes[n.Name].Until)
+			c.Reason = reasonMaintained
+			c.Detail = "is in maintenance until " + in.clock(in.MaintainedNodes[n.Name].Until)
 		case !in.mayChoose(n.Name):
-			c.Reason, c.Detail = reasonSecond, "is suitable, but the operator chose "+in.ByHand.To
+			c.Reason = reasonSecond
+			c.Detail = "is suitable, but the operator chose " + in.ByHand.To
 		case node != "":
-			c.Reason, c.Detail = reasonSecond, "is suitable, but "+node+" is better"
+			c.Reason = reasonSecond
+			c.Detail = "is suitable, but " + node + " is better"
 		default:
 			node = n.Name
-			c.Taken, c.Reason, c.Detail = true, reasonTaken, "is the destination: it is a possible owner, with storage, network and enough memory"
+			c.Taken = true
+			c.Reason = reasonTaken
+			c.Detail = "is the destination: it is a possible owner, with storage, network and enough memory"
 			if in.class().Starved {
 				busy, _, _ := in.expected(n.Name, snap)
 				c.Detail += fmt.Sprintf("; it %s, and would be at %d %% with this VM", describeLoad(snap.Loads[n.Name].Value), percent(busy))
@@ -280,12 +294,16 @@ func site(domain []string) (name string, ok bool) {
 func (in *Input) leftSince(node string) time.Time {
 	var left time.Time
 	for i, o := range in.Owners[:max(0, len(in.Owners)-1)] {
-		if since := in.since(in.Owners[i+1]); o.Node == node && in.Now.Sub(since) < failedHere && since.After(left) {
-			left = since
+		leftAt := in.since(in.Owners[i+1])
+		recent := in.Now.Sub(leftAt) < failedHere
+		if o.Node == node && recent && leftAt.After(left) {
+			left = leftAt
 		}
 	}
 	for _, p := range in.Attempts {
-		if p.VM == in.Subject.VM && p.To == node && !p.Verified && !p.Ended.IsZero() && in.Now.Sub(p.Ended) < failedHere && p.Ended.After(left) {
+		movedThere := p.VM == in.Subject.VM && p.To == node
+		failedRecently := !p.Verified && !p.Ended.IsZero() && in.Now.Sub(p.Ended) < failedHere
+		if movedThere && failedRecently && p.Ended.After(left) {
 			left = p.Ended
 		}
 	}
@@ -294,6 +312,8 @@ func (in *Input) leftSince(node string) time.Time {
 
 // volumeFaults are the faults of a shared volume, as Failover Cluster Manager shows them.
 var volumeFaults = map[wmi.VolumeFault]string{
-	wmi.VolumeFaultRedirected: "redirected access", wmi.VolumeFaultNoAccess: "no access",
-	wmi.VolumeFaultMaintenance: "maintenance mode", wmi.VolumeFaultDismounted: "dismounted",
+	wmi.VolumeFaultRedirected:  "redirected access",
+	wmi.VolumeFaultNoAccess:    "no access",
+	wmi.VolumeFaultMaintenance: "maintenance mode",
+	wmi.VolumeFaultDismounted:  "dismounted",
 }

@@ -61,11 +61,13 @@ func pauseByHand(in *Input) Verdict {
 	for _, t := range in.TakenOver {
 		verdicts = append(verdicts, in.unlessConfirmed("paused", "takeover/"+t.By, "%s took over an incident of this VM: %s", t.By, t.Reason))
 	}
-	v, m := together(verdicts...), in.maintenance()
-	if v.Outcome == Pass || m.Outcome != Pass && !m.Unread() {
-		return m
+	pauses := together(verdicts...)
+	cluster := in.maintenance()
+	clusterPrevents := cluster.Outcome != Pass && !cluster.Unread()
+	if pauses.Outcome == Pass || clusterPrevents {
+		return cluster
 	}
-	return v
+	return pauses
 }
 
 // maintenance is the part of G21 that the cluster reports: a locked group, or a paused or drained node.
@@ -103,8 +105,11 @@ func (in *Input) maintenance() Verdict {
 
 // Matches reports whether the pause applies to the input's rung now. One with an unknown end does.
 func (p Pause) Matches(in *Input) bool {
-	return (p.Expires.IsZero() || in.Now.Before(p.Expires)) &&
-		(p.Cluster == "" || p.Cluster == in.Subject.Cluster) &&
-		(p.VM == "" || p.VM == in.Subject.VM.Name) &&
-		(p.Rung == "" || p.Rung == in.Rung)
+	if !p.Expires.IsZero() && !in.Now.Before(p.Expires) {
+		return false
+	}
+	coversCluster := p.Cluster == "" || p.Cluster == in.Subject.Cluster
+	coversVM := p.VM == "" || p.VM == in.Subject.VM.Name
+	coversRung := p.Rung == "" || p.Rung == in.Rung
+	return coversCluster && coversVM && coversRung
 }

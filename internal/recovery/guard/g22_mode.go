@@ -54,7 +54,8 @@ func mode(in *Input) Verdict {
 	if in.relaxed() {
 		return refuse("weaker_limits", "%s", in.describeRelaxed())
 	}
-	says, m := "the policy", in.Mode()
+	says := "the policy"
+	m := in.Mode()
 	if in.Policy.ModeOf(string(in.Rung)) != m {
 		says = "the configuration of " + in.Subject.Cluster
 	}

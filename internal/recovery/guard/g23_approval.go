@@ -48,7 +48,7 @@ func approvalGuard() Guard {
 func approval(in *Input) Verdict {
 	var asked []string
 	for _, v := range in.Proposed {
-		if !in.named(v) {
+		if !in.approvedByPolicy(v) {
 			asked = append(asked, v.Asks()...)
 		}
 	}
@@ -98,7 +98,7 @@ func approval(in *Input) Verdict {
 func (in *Input) wanted() string {
 	var why []string
 	for _, v := range in.Proposed {
-		if !in.named(v) {
+		if !in.approvedByPolicy(v) {
 			why = append(why, v.Detail)
 		}
 	}
@@ -110,14 +110,16 @@ func (in *Input) wanted() string {
 
 // approve is the hint to approve a plan.
 func (in *Input) approve(plan string) Hint {
-	return Hint{"run:", display.Program + " approve " + display.Shell(in.Incident) + " --plan " + display.Shell(ShortPlan(plan)) + " --token-file FILE"}
+	command := display.Program + " approve " + display.Shell(in.Incident) + " --plan " + display.Shell(ShortPlan(plan))
+	return Hint{"run:", command + " --token-file FILE"}
 }
 
 // ShortPlan is the beginning of a plan's hash, which is enough for hypervigilctl approve.
 func ShortPlan(hash string) string { return hash[:min(len(hash), 12)] }
 
-// named reports whether the policy has approved a verdict permanently: a policy of mode act that also names the rung in its
+// approvedByPolicy reports whether the policy has approved a verdict permanently: a policy of mode act that also names the rung in its
 // rungs accepts the risks of G32 and G36. In any other policy a rung's own mode only says how far the rung may go.
-func (in *Input) named(v Verdict) bool {
-	return (v.Guard == "G32" || v.Guard == "G36") && in.Policy.Mode == config.Act && in.Policy.Rungs[string(in.Rung)] == config.Act
+func (in *Input) approvedByPolicy(v Verdict) bool {
+	acceptableRisk := v.Guard == "G32" || v.Guard == "G36"
+	return acceptableRisk && in.Policy.Mode == config.Act && in.Policy.Rungs[string(in.Rung)] == config.Act
 }

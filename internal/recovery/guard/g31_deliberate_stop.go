@@ -91,12 +91,21 @@ func deliberate(in *Input) Verdict {
 		return pass("%s is running; nobody stopped it", s.Name)
 	case wmi.ServiceStopped:
 	}
+	return in.whyStopped(snap)
+}
+
+// whyStopped is G31 for a service that is stopped. It passes if the exit code or the newest event shows a failure.
+func (in *Input) whyStopped(snap *evidence.Snapshot) Verdict {
+	s := snap.Service.Value
 	read := stopOf(snap)
 	stop := read.Value
-	// Any other exit code means that a later start failed, and so may exit code 0. Then it was to run again.
-	if e := in.StopEvent; !e.At.IsZero() && (s.ExitCode == wmi.ExitOK && !stop.Outdates(e.Event) || s.ExitCode == exitProcessAborted) {
+	// SQL Server's own event about a request to stop explains only these two ends. Any other means that a later start failed.
+	request := in.StopEvent
+	endedCleanly := s.ExitCode == wmi.ExitOK && !stop.Outdates(request.Event)
+	explained := endedCleanly || s.ExitCode == exitProcessAborted
+	if !request.At.IsZero() && explained {
 		return in.stopped("shut_down", fmt.Sprintf("was shut down on request at %s (SQL Server's event %d)",
-			in.clock(e.At), e.ID))
+			in.clock(request.At), request.ID))
 	}
 	switch {
 	case s.ExitCode == exitProcessAborted:
@@ -165,8 +174,9 @@ func LogWait(stats evidence.VMStats) time.Duration {
 // can change what is done.
 func (in *Input) crashed(snap *evidence.Snapshot, format string, args ...any) Verdict {
 	wait := LogWait(in.VMStats)
+	waitIsOver := !in.Now.Before(cmp.Or(in.StopEvent.Down, in.Opened).Add(wait))
 	switch {
-	case !in.Now.Before(cmp.Or(in.StopEvent.Down, in.Opened).Add(wait)):
+	case waitIsOver:
 	case in.hasStopEvents() && !in.StopEvent.Read:
 		return hold(reasonUnreadable, in.retrySoon(), "%s may have been shut down on purpose: the guest's Application log has not answered yet",
 			in.Service).withHint("wait; after %s Hypervigil continues even without an answer", display.Duration(wait))
@@ -208,7 +218,9 @@ func deliberateByHand(in *Input) Verdict {
 	if !ok || !snap.Service.Known() {
 		return hold(reasonUnreadable, in.retrySoon(), "cannot read the state of %s", in.Service)
 	}
-	switch s, cause := snap.Service.Value, stopOf(snap).Value.Cause; {
+	s := snap.Service.Value
+	cause := stopOf(snap).Value.Cause
+	switch {
 	case s.State == wmi.ServiceRunning:
 		return pass("%s is running", s.Name)
 	case s.Unexplained() && cause != wmi.StopDeliberate && cause != wmi.StopFailed:
@@ -243,22 +255,26 @@ type StopEvent struct {
 // if it was read since the incident's opening, and until SQL Server is started: either the snapshot shows that, or the events
 // show more than one change of the service's state since.
 func (s StopEvent) Next(snap *evidence.Snapshot, opened, startsAt time.Time) StopEvent {
-	word := s.Event
-	newest, ok := newestEvent(snap.StopEvents.Value)
-	if ok && snap.StopEvents.Known() && !snap.StopEvents.At.Before(opened) && newest.At.After(s.At) && newest.At.After(s.Past) {
-		word = newest
+	request := s.Event
+	newest, found := newestEvent(snap.StopEvents.Value)
+	readSinceOpening := snap.StopEvents.Known() && !snap.StopEvents.At.Before(opened)
+	isNew := newest.At.After(s.At) && newest.At.After(s.Past)
+	if found && readSinceOpening && isNew {
+		request = newest
 	}
-	if snap.Service.Value.State == wmi.ServiceStartPending || snap.Login.Known() && snap.Login.Value.Up {
-		return StopEvent{Past: cmp.Or(word.At, s.Past)} // it was started
+	loginWorks := snap.Login.Known() && snap.Login.Value.Up
+	if snap.Service.Value.State == wmi.ServiceStartPending || loginWorks {
+		return StopEvent{Past: cmp.Or(request.At, s.Past)} // it was started
 	}
 	s = s.searched(snap)
-	if word.At.IsZero() {
+	if request.At.IsZero() {
 		return s
 	}
-	end, changes := startsAt, 0
+	end := startsAt
+	changes := 0
 	if snap.Service.Value.State == wmi.ServiceStopped && snap.Events.Known() {
 		for _, e := range snap.Events.Value {
-			if !e.At.Before(word.At) {
+			if !e.At.Before(request.At) {
 				changes++
 			}
 		}
@@ -266,30 +282,36 @@ func (s StopEvent) Next(snap *evidence.Snapshot, opened, startsAt time.Time) Sto
 			end = newest.At
 		}
 	}
-	switch {
-	case changes > 1: // it was started since that event, and has stopped again
-		return StopEvent{Past: word.At, Down: s.Down, Read: s.Read}
-	case !word.At.Equal(s.At) && end.Sub(word.At).Abs() > besides:
-		return s
+	if changes > 1 { // it was started since that event, and has stopped again
+		return StopEvent{Past: request.At, Down: s.Down, Read: s.Read}
 	}
-	s.Event = word
+	alreadyCounts := request.At.Equal(s.At)
+	nearTheEnd := end.Sub(request.At).Abs() <= besides
+	if alreadyCounts || nearTheEnd {
+		s.Event = request
+	}
 	return s
 }
 
 // searched notes whether SQL Server is down, and whether its log was read since. A search of the log may have begun earlier, for another
 // reading, and says nothing about this stop.
 func (s StopEvent) searched(snap *evidence.Snapshot) StopEvent {
-	if snap.Service.Value.State != wmi.ServiceStopped && !(snap.Process.Known() && snap.Process.Value.ID == 0) {
-		s.Down, s.Read = time.Time{}, false
+	processGone := snap.Process.Known() && snap.Process.Value.ID == 0
+	if snap.Service.Value.State != wmi.ServiceStopped && !processGone {
+		s.Down = time.Time{}
+		s.Read = false
 		return s
 	}
 	if s.Down.IsZero() {
-		if s.Down = snap.Started; s.Down.IsZero() {
-			s.Down = snap.Service.At
-		}
+		s.Down = snap.Started
+	}
+	if s.Down.IsZero() {
+		s.Down = snap.Service.At
 	}
 	answered := snap.StopEvents.Known() || snap.StopEvents.Failure.Ours()
-	s.Read = s.Read || answered && !snap.StopEvents.At.Before(s.Down)
+	if answered && !snap.StopEvents.At.Before(s.Down) {
+		s.Read = true
+	}
 	return s
 }
 

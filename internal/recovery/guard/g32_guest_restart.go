@@ -20,10 +20,11 @@ const (
 
 func transitionGuard() Guard {
 	return Guard{
-		ID: "G32", Name: "guest restart or update", For: ForSQLServer, Check: read(transition), OfFault: true, OfGuest: true, ByHand: read(transitionByHand),
-		Needs: always(evidence.FieldHost),
-		Hint:  "look at the VM's screen (vmconnect); if the guest does not come back, restart it yourself or approve the action",
-		Means: map[string]Meaning{"": GuestRestarts},
+		ID: "G32", Name: "guest restart or update", For: ForSQLServer, Check: read(transition), OfFault: true, OfGuest: true,
+		ByHand: read(transitionByHand),
+		Needs:  always(evidence.FieldHost),
+		Hint:   "look at the VM's screen (vmconnect); if the guest does not come back, restart it yourself or approve the action",
+		Means:  map[string]Meaning{"": GuestRestarts},
 	}
 }
 
@@ -49,7 +50,8 @@ func transitionByHand(in *Input, snap *evidence.Snapshot) Verdict {
 	if !snap.Host.Known() {
 		return hold(reasonUnreadable, in.retrySoon(), "cannot read from the host since when the VM is running: %s", snap.Host.Why())
 	}
-	o, vm := in.VMStats.PlannedShutdown, in.Subject.VM.Name
+	o := in.VMStats.PlannedShutdown
+	vm := in.Subject.VM.Name
 	began := snap.Host.At.Add(-snap.Host.Value.Uptime)
 	e, _ := newestEvent(o.Value.Events)
 	logged := in.dated(e.At)
@@ -59,7 +61,8 @@ func transitionByHand(in *Input, snap *evidence.Snapshot) Verdict {
 	}
 	switch {
 	case !o.Known() || in.Now.Sub(o.At) > plannedShutdownAge:
-		return in.unlessConfirmed("unknown", "update_unknown/"+vm, "it is unknown whether the guest is installing updates: this was not read in the last %s", display.Duration(plannedShutdownAge))
+		return in.unlessConfirmed("unknown", "update_unknown/"+vm,
+			"it is unknown whether the guest is installing updates: this was not read in the last %s", display.Duration(plannedShutdownAge))
 	case len(o.Value.Servicing) > 0:
 		return in.unlessConfirmed("servicing", "update/"+vm, "the guest is installing updates (%s)", list(o.Value.Servicing))
 	}
@@ -77,7 +80,9 @@ func (in *Input) askedToRestart(snap *evidence.Snapshot) time.Time {
 	up := snap.Host.Value.Uptime
 	for _, p := range slices.Concat(in.Attempts, in.OwnAttempts) {
 		restarted := up > 0 && in.Now.Add(-up).After(in.begun(p))
-		if p.VM == in.Subject.VM && p.Rung == remedy.ShutdownRestart && !p.Verified && !restarted && p.Ended.After(ended) {
+		asked := p.VM == in.Subject.VM && p.Rung == remedy.ShutdownRestart
+		happened := p.Verified || restarted
+		if asked && !happened && p.Ended.After(ended) {
 			ended = p.Ended
 		}
 	}
@@ -96,8 +101,10 @@ func (in *Input) shuttingDown(asked time.Time) Verdict {
 
 // diedShutting reports whether a guest that was asked to restart is dead: no heartbeat and idle disks.
 func (in *Input) diedShutting(snap *evidence.Snapshot) bool {
-	d, since := in.VMStats.Disks, in.VMStats.StillSince
-	return snap.Host.Value.Heartbeat != wmi.HeartbeatOK && d.Known() && !since.IsZero() && d.At.Sub(since) >= shutdownStill
+	disks := in.VMStats.Disks
+	idleSince := in.VMStats.StillSince
+	disksIdle := disks.Known() && !idleSince.IsZero() && disks.At.Sub(idleSince) >= shutdownStill
+	return snap.Host.Value.Heartbeat != wmi.HeartbeatOK && disksIdle
 }
 
 // reportedStop checks what the guest reported about a shutdown, a restart or an update before it stopped answering.
@@ -106,10 +113,13 @@ func (in *Input) reportedStop() Verdict {
 	// A report counts for as long as the guest may take, however late the alert begins. "Nothing is going on" counts only
 	// while it is new.
 	counts := func(since time.Time) bool {
-		return in.Now.Before(since.Add(guestTransition)) || !in.StartsAt.IsZero() && in.firstSign().Sub(o.At) <= plannedShutdownAge
+		mayGoOn := in.Now.Before(since.Add(guestTransition))
+		readNearFault := !in.StartsAt.IsZero() && in.firstSign().Sub(o.At) <= plannedShutdownAge
+		return mayGoOn || readNearFault
 	}
 	if e, ok := newestEvent(o.Value.Events); ok && counts(in.dated(e.At)) {
-		return in.plannedShutdown("shutdown", in.dated(e.At), "the guest logged a shutdown before it stopped answering (event %d of %s)", e.ID, e.Source)
+		return in.plannedShutdown("shutdown", in.dated(e.At),
+			"the guest logged a shutdown before it stopped answering (event %d of %s)", e.ID, e.Source)
 	}
 	if len(o.Value.Servicing) > 0 && counts(o.At) {
 		return in.plannedShutdown("servicing", o.At, "the guest was installing updates when it last answered (%s)", list(o.Value.Servicing))

@@ -125,7 +125,9 @@ func (in *Input) sibling(instance string, l evidence.Reading[evidence.Login]) Ve
 func (in *Input) siblingWorks(instance string, l evidence.Reading[evidence.Login], snap *evidence.Snapshot) Verdict {
 	d := snap.SiblingDiagnostics[instance]
 	// If its port refuses, it has stopped, or too many connections are waiting: then it may still serve those that it has.
-	if in.class().GuestDead || !Hangs(l) && !(l.Value.Reason == dial.Refused && d.Known()) {
+	mayBeFull := l.Value.Reason == dial.Refused && d.Known()
+	mayRun := Hangs(l) || mayBeFull
+	if in.class().GuestDead || !mayRun {
 		return pass("instance %s serves nobody", instance)
 	}
 	v, may := stillServing(d, snap.Started)

@@ -40,10 +40,17 @@ func busyGuard() Guard {
 		// What Hyper-V and the cluster do with the VM ends soon.
 		Means: map[string]Meaning{"": Work | NoEnd, "operation": Work, "job": Work, "replica": Work, "recovery": Work, reasonUnreadable: Work},
 		Problems: map[string]string{
-			"backup": "SQL Server is making a backup.", "volume_backup": "A shared volume is being backed up.", "restore": "SQL Server is restoring a database.",
-			"recovery": "SQL Server is recovering a database.", "dump": "SQL Server is writing a memory dump.", "operation": "Hyper-V is working on the VM.",
-			"job": "Hyper-V is working on the VM.", "replica": "The VM's replica is failing over or resynchronizing.", "vm_state": "The VM does not run.",
-			"vm_health": "Hyper-V reports a problem with the VM.", "work_unknown": "It is unknown whether SQL Server is making a backup.",
+			"backup":        "SQL Server is making a backup.",
+			"volume_backup": "A shared volume is being backed up.",
+			"restore":       "SQL Server is restoring a database.",
+			"recovery":      "SQL Server is recovering a database.",
+			"dump":          "SQL Server is writing a memory dump.",
+			"operation":     "Hyper-V is working on the VM.",
+			"job":           "Hyper-V is working on the VM.",
+			"replica":       "The VM's replica is failing over or resynchronizing.",
+			"vm_state":      "The VM does not run.",
+			"vm_health":     "Hyper-V reports a problem with the VM.",
+			"work_unknown":  "It is unknown whether SQL Server is making a backup.",
 		},
 	}
 }
@@ -54,18 +61,20 @@ func (in *Input) busyNeeds() []evidence.Field {
 	return add(list, in.usesHealthReport(), evidence.FieldDiagnostics)
 }
 
-// busy is G35: do not interrupt work on the VM or in SQL Server. All of it ends by itself. If it takes longer than a hold may
-// last, an operator is called.
+// busy is G35. It passes if the action interrupts no work on the VM or in SQL Server. All such work ends by itself. If it takes
+// longer than a hold may last, an operator is called.
 func busy(in *Input, snap *evidence.Snapshot) Verdict {
-	verdicts, kills := []Verdict{pass("%s interrupts no work", in.Rung)}, in.kills()
-	if in.Rung.Kind() != config.OnService {
-		verdicts = []Verdict{in.handled(snap, kills)}
-	}
+	var verdicts []Verdict
 	switch {
-	case kills:
-		verdicts = append([]Verdict{in.atWork(snap), in.dumping(snap), in.healthy(snap)}, verdicts...)
+	case in.kills(): // SQL Server is ended
+		verdicts = append(verdicts, in.noServerWork(snap), in.dumping(snap), in.vmHealthy(snap))
 	case in.class().Starved: // Users are still served, so that the move can wait. A VM without a network is moved anyway.
-		verdicts = append([]Verdict{in.copying(snap)}, verdicts...)
+		verdicts = append(verdicts, in.noBackupOrRestore(snap))
+	}
+	if in.Rung.Kind() == config.OnService {
+		verdicts = append(verdicts, pass("%s interrupts no work", in.Rung))
+	} else {
+		verdicts = append(verdicts, in.noHostWork(snap))
 	}
 	return mostRestrictive(verdicts...)
 }
@@ -76,17 +85,17 @@ func busy(in *Input, snap *evidence.Snapshot) Verdict {
 func busyByHand(in *Input, snap *evidence.Snapshot) Verdict {
 	var verdicts []Verdict
 	if in.kills() {
-		verdicts = append(verdicts, in.dumpingByHand(snap), in.healthy(snap))
+		verdicts = append(verdicts, in.dumpingByHand(snap), in.vmHealthy(snap))
 	}
 	if in.Rung.Kind() != config.OnService {
-		v := in.handled(snap, in.kills())
+		v := in.noHostWork(snap)
 		if v.Reason == "volume_backup" {
 			v = in.unlessConfirmed(v.Reason, "backup/volumes", "%s", v.Detail)
 		}
 		verdicts = append(verdicts, v)
 	}
 	for _, instance := range in.endangered() {
-		if in.ended(instance, snap) {
+		if in.processEnded(instance, snap) {
 			continue
 		}
 		if v := in.workOf(instance, snap); v.Outcome != Pass {
@@ -106,13 +115,13 @@ func (in *Input) dumpingByHand(snap *evidence.Snapshot) Verdict {
 	return dump
 }
 
-// ended reports whether the process of the incident's own instance has ended, so that nothing in it can be interrupted.
-func (in *Input) ended(instance string, snap *evidence.Snapshot) bool {
+// processEnded reports whether the process of the incident's own instance has ended, so that nothing in it can be interrupted.
+func (in *Input) processEnded(instance string, snap *evidence.Snapshot) bool {
 	return instance == in.Subject.Instance && ProcessDead(snap)
 }
 
-// healthy checks that Hyper-V runs the VM and reports it as healthy.
-func (in *Input) healthy(snap *evidence.Snapshot) Verdict {
+// vmHealthy checks that Hyper-V runs the VM and reports it as healthy.
+func (in *Input) vmHealthy(snap *evidence.Snapshot) Verdict {
 	switch h := snap.Host; {
 	case !h.Known():
 		return hold(reasonUnreadable, in.retrySoon(), "cannot read the state of the VM from its host: %s", h.Why())
@@ -124,19 +133,20 @@ func (in *Input) healthy(snap *evidence.Snapshot) Verdict {
 	return pass("the VM is healthy")
 }
 
-// atWork looks for a backup, restore or recovery that the rung would interrupt. A dead process has none.
-func (in *Input) atWork(snap *evidence.Snapshot) Verdict {
+// noServerWork passes if no instance that the rung would end runs a backup, restore or recovery. A dead process runs none.
+func (in *Input) noServerWork(snap *evidence.Snapshot) Verdict {
 	verdicts := []Verdict{pass("no backup, restore or recovery is running")}
 	for _, instance := range in.endangered() {
-		if !in.ended(instance, snap) {
+		if !in.processEnded(instance, snap) {
 			verdicts = append(verdicts, in.workOf(instance, snap))
 		}
 	}
 	return mostRestrictive(verdicts...)
 }
 
-// copying looks for a backup or restore in a VM that is about to be moved. The move interrupts neither, but slows both down.
-func (in *Input) copying(snap *evidence.Snapshot) Verdict {
+// noBackupOrRestore passes if no backup or restore runs in a VM that is about to be moved. The move interrupts neither, but slows both
+// down.
+func (in *Input) noBackupOrRestore(snap *evidence.Snapshot) Verdict {
 	verdicts := []Verdict{pass("no backup or restore is running")}
 	for _, instance := range in.endangered() {
 		if v := in.workOf(instance, snap); v.Reason != "recovery" {
@@ -146,12 +156,14 @@ func (in *Input) copying(snap *evidence.Snapshot) Verdict {
 	return mostRestrictive(verdicts...)
 }
 
-// workOf is atWork for one instance.
+// workOf passes if the last background reading of an instance is recent, and shows no backup, restore or recovery. Without such a
+// reading, an operator decides.
 func (in *Input) workOf(instance string, snap *evidence.Snapshot) Verdict {
 	until, before := in.workUntil()
 	w := in.VMStats.Work[instance]
+	tooOld := until.Sub(w.At) > workAge
 	// What it was doing when it failed counts until newer information arrives, however old that is.
-	goesOn := (w.Value.Backup || w.Value.Restore || w.Value.Recovering) && in.firstSign().Sub(w.At) <= workAge
+	busyAtFault := w.Value.Busy() && in.firstSign().Sub(w.At) <= workAge
 	switch {
 	case until.IsZero():
 		return propose("work_unknown", "instance %s may be running a backup or restore: the alert has no start time", instance).
@@ -159,10 +171,10 @@ func (in *Input) workOf(instance string, snap *evidence.Snapshot) Verdict {
 	case !w.Known():
 		return propose("work_unknown", "instance %s may be running a backup or restore: this was not read before the fault", instance).
 			withHint(workHelp)
-	case in.before(w.At, instance, snap):
+	case in.predatesProcess(w.At, instance, snap):
 		return propose("work_unknown", "instance %s may be running a backup or restore: it has restarted since this was read", instance).
 			withHint(workHelp)
-	case until.Sub(w.At) > workAge && !goesOn:
+	case tooOld && !busyAtFault:
 		return propose("work_unknown", "instance %s may be running a backup or restore: this was last read %s %s (limit %s)",
 			instance, display.Duration(until.Sub(w.At)), before, display.Duration(workAge)).
 			withHint(workHelp)
@@ -177,19 +189,26 @@ func (in *Input) workOf(instance string, snap *evidence.Snapshot) Verdict {
 	return pass("no backup, restore or recovery is running")
 }
 
-// before reports whether a reading is older than the process of the incident's own instance. It then describes an earlier
+// predatesProcess reports whether a reading is older than the process of the incident's own instance. It then describes an earlier
 // process, whose open work this one may still be recovering.
-func (in *Input) before(at time.Time, instance string, r *evidence.Snapshot) bool {
-	return instance == in.Subject.Instance && r.Process.Known() && r.Process.Value.ID != 0 && at.Before(r.Process.Value.Created)
+func (in *Input) predatesProcess(at time.Time, instance string, r *evidence.Snapshot) bool {
+	if instance != in.Subject.Instance {
+		return false
+	}
+	processRuns := r.Process.Known() && r.Process.Value.ID != 0
+	return processRuns && at.Before(r.Process.Value.Created)
 }
 
 // ProcessDead reports whether, according to the guest, the service of the incident's own instance is stopped or its process
 // is gone.
 func ProcessDead(r *evidence.Snapshot) bool {
-	return r.Service.Known() && r.Service.Value.State == wmi.ServiceStopped || r.Process.Known() && r.Process.Value.ID == 0
+	serviceStopped := r.Service.Known() && r.Service.Value.State == wmi.ServiceStopped
+	processGone := r.Process.Known() && r.Process.Value.ID == 0
+	return serviceStopped || processGone
 }
 
-// dumping waits while SQL Server writes a dump, because the dump shows why it hangs. A dead guest writes none.
+// dumping waits while SQL Server writes a dump, because the dump shows why it hangs. A dead guest writes none. A dump no longer
+// counts if it is both older than dumpCap and stuck.
 func (in *Input) dumping(snap *evidence.Snapshot) Verdict {
 	if in.class().GuestDead {
 		return pass("the guest writes no dump: its processors and disks are idle")
@@ -205,7 +224,8 @@ func (in *Input) dumping(snap *evidence.Snapshot) Verdict {
 			return hold("dump", over, "SQL Server has been writing a memory dump since %s (SqlDumper.exe, process %d)", in.clock(p.Created), p.ID)
 		}
 		if !in.stuck(p) {
-			return hold("dump", in.retrySoon(), "SQL Server has been writing a memory dump since %s, and may still make progress (SqlDumper.exe, process %d)",
+			return hold("dump", in.retrySoon(),
+				"SQL Server has been writing a memory dump since %s, and may still make progress (SqlDumper.exe, process %d)",
 				in.clock(p.Created), p.ID)
 		}
 	}
@@ -226,33 +246,34 @@ func (in *Input) stuck(p wmi.Process) bool {
 	})
 }
 
-// handled checks that neither Hyper-V nor the cluster is working on the VM. If the host does not answer, only a rung that
-// ends nothing may go on, and only for a lost host: a lost host works on nothing.
-func (in *Input) handled(snap *evidence.Snapshot, kills bool) Verdict {
-	lost := !kills && in.class().NodeLost
-	switch h := snap.Host; {
-	case !h.Known() && !lost:
-		return hold(reasonUnreadable, in.retrySoon(), "cannot read from the host whether Hyper-V is working on the VM: %s", h.Why())
-	case h.Known() && len(h.Value.OperationalStatus) == 0: // there is always one, at least "OK"
-		return hold(reasonUnreadable, in.retrySoon(), "Hyper-V may be working on the VM: the host did not report it (OperationalStatus is missing)")
-	case h.Known() && busyVM(h.Value.OperationalStatus):
-		return hold("operation", in.retrySoon(), "Hyper-V is working on the VM: %s", operation(h.Value.OperationalStatus[1]))
-	}
-	a := snap.Activity
-	if !a.Known() {
-		if lost {
-			return pass("the host does not answer, and %s interrupts no work", in.Rung)
-		}
-		return hold(reasonUnreadable, in.retrySoon(), "cannot read what the host is doing with the VM: %s", a.Why())
-	}
+// noHostWork passes if neither Hyper-V nor the cluster is working on the VM. The host has to report that, with one exception: a lost
+// host works on nothing, so a rung that ends nothing needs no answer from it.
+func (in *Input) noHostWork(snap *evidence.Snapshot) Verdict {
+	needsAnswer := in.kills() || !in.class().NodeLost
+	host := snap.Host
+	status := host.Value.OperationalStatus
 	switch {
-	case len(a.Value.Jobs) > 0:
+	case !host.Known() && needsAnswer:
+		return hold(reasonUnreadable, in.retrySoon(), "cannot read from the host whether Hyper-V is working on the VM: %s", host.Why())
+	case host.Known() && len(status) == 0: // there is always one, at least "OK"
+		return hold(reasonUnreadable, in.retrySoon(),
+			"Hyper-V may be working on the VM: the host did not report it (OperationalStatus is missing)")
+	case host.Known() && busyVM(status):
+		return hold("operation", in.retrySoon(), "Hyper-V is working on the VM: %s", operation(status[1]))
+	}
+	activity := snap.Activity.Value
+	switch {
+	case !snap.Activity.Known() && needsAnswer:
+		return hold(reasonUnreadable, in.retrySoon(), "cannot read what the host is doing with the VM: %s", snap.Activity.Why())
+	case !snap.Activity.Known():
+		return pass("the host does not answer, and %s interrupts no work", in.Rung)
+	case len(activity.Jobs) > 0:
 		return hold("job", in.retrySoon(), "Hyper-V is running %s for this VM: %s",
-			display.Plural(len(a.Value.Jobs), "job"), list(a.Value.Jobs))
-	case slices.ContainsFunc(a.Value.Replica, replicaBusy):
-		return hold("replica", in.retrySoon(), "the VM's replica is failing over or resynchronizing (ReplicationState %v)", a.Value.Replica)
-	case len(a.Value.Backups) > 0: // which volumes hold the disks of the VM is not read, so any of them counts
-		return hold("volume_backup", in.retrySoon(), "a backup of cluster shared volumes is running: %s", list(a.Value.Backups))
+			display.Plural(len(activity.Jobs), "job"), list(activity.Jobs))
+	case slices.ContainsFunc(activity.Replica, replicaBusy):
+		return hold("replica", in.retrySoon(), "the VM's replica is failing over or resynchronizing (ReplicationState %v)", activity.Replica)
+	case len(activity.Backups) > 0: // which volumes hold the disks of the VM is not read, so any of them counts
+		return hold("volume_backup", in.retrySoon(), "a backup of cluster shared volumes is running: %s", list(activity.Backups))
 	}
 	return pass("neither Hyper-V nor the cluster is working on the VM")
 }
@@ -273,13 +294,17 @@ func operation(status uint16) string {
 // beforeAlert is when a SQL Server with most faults may have begun work at the latest.
 const beforeAlert = "before the alert began"
 
-// workUntil is the latest time at which SQL Server may have begun work that nobody has seen, and how to say that. A healthy one keeps working.
+// workUntil is the latest time at which SQL Server may have begun work that nobody has seen, and how to say that. A healthy one
+// keeps working.
 func (in *Input) workUntil() (at time.Time, text string) {
-	switch works := in.class().works; {
-	case in.Subject.Fault == evidence.Planned, works == nil && in.began().Equal(in.Now): // a readiness check has no alert
+	if in.Subject.Fault == evidence.Planned {
 		return in.Now, "ago"
-	case works != nil:
+	}
+	if works := in.class().works; works != nil {
 		return works(in)
+	}
+	if in.began().Equal(in.Now) { // a readiness check has no alert
+		return in.Now, "ago"
 	}
 	return in.began(), beforeAlert
 }

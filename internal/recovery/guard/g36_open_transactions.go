@@ -15,7 +15,8 @@ func undoGuard() Guard {
 		Hint: "check the open transactions (sys.dm_tran_database_transactions); " +
 			"if you can interrupt them, approve the action or run the commands yourself",
 		Problems: map[string]string{
-			"long": "SQL Server may have to roll back long transactions.", "unknown": "The open transactions of SQL Server cannot be read.",
+			"long":    "SQL Server may have to roll back long transactions.",
+			"unknown": "The open transactions of SQL Server cannot be read.",
 		},
 	}
 }
@@ -40,7 +41,8 @@ func undo(in *Input) Verdict {
 		}
 		longest = max(longest, long)
 	}
-	return pass("rolling back open transactions would take at most %s (max_undo is %s)", display.Duration(longest), display.Duration(in.Policy.Limits.MaxUndo))
+	return pass("rolling back open transactions would take at most %s (max_undo is %s)",
+		display.Duration(longest), display.Duration(in.Policy.Limits.MaxUndo))
 }
 
 // undoByHand is G36 for an action by hand: a long rollback must be confirmed.
@@ -54,7 +56,7 @@ func undoByHand(in *Input) Verdict {
 	}
 	verdicts := []Verdict{pass("rolling back open transactions would take at most %s", display.Duration(in.Policy.Limits.MaxUndo))}
 	for _, instance := range in.endangered() {
-		if in.ended(instance, snap) {
+		if in.processEnded(instance, snap) {
 			continue
 		}
 		if v, _ := in.undoOf(instance); v.Outcome != Pass {
@@ -78,18 +80,20 @@ func (in *Input) undoOf(instance string) (v Verdict, long time.Duration) {
 	switch {
 	case !w.Known():
 		return propose("unknown", may+"they were not read before the fault", instance), 0
-	case in.before(w.At, instance, snap):
+	case in.predatesProcess(w.At, instance, snap):
 		return propose("unknown", may+"it has restarted since they were read", instance), 0
 	case until.IsZero():
 		return propose("unknown", may+"the alert has no start time", instance), 0
 	}
-	seen, unseen := w.Value.Undo(), max(0, until.Sub(w.At))
+	seen := w.Value.Undo()
+	unseen := max(0, until.Sub(w.At))
 	long = seen + unseen
 	switch {
 	case long <= limit:
 		return pass("rolling back its open transactions would take at most %s", display.Duration(long)), long
 	case seen == 0:
-		return propose("long", may+"a transaction may have begun after the last reading, %s %s (limit %s)", instance, display.Duration(unseen), before, display.Duration(limit)), long
+		return propose("long", may+"a transaction may have begun after the last reading, %s %s (limit %s)",
+			instance, display.Duration(unseen), before, display.Duration(limit)), long
 	case seen <= limit: // only what may have happened since makes it long
 		return propose("long", may+"the oldest had taken %s when they were last read, %s %s (limit %s)",
 			instance, display.Duration(seen), display.Duration(unseen), before, display.Duration(limit)), long

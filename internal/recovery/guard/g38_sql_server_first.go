@@ -25,15 +25,19 @@ type OtherIncident struct {
 // so long without that SQL Server does not need it. The rule vm:sql_server_failed:alert has the same time.
 const explainsFor = time.Hour
 
-// sqlFirst is G38. A service that needs a database seems to hang while that database does not answer, and nobody knows which database it
-// needs. So a hang waits for every SQL Server of the cluster, unless that had failed long before. A crash only waits while Hypervigil works on
-// the same VM.
+// sqlFirst is G38. A service that needs a database seems to hang while that database does not answer, and nobody knows which database
+// it needs. So a hang waits for every SQL Server of the cluster, unless that had failed long before. A crash only waits while
+// Hypervigil works on the same VM.
 func sqlFirst(in *Input) Verdict {
 	for _, t := range in.OtherIncidents {
+		failedLongBefore := in.StartsAt.Sub(t.Since) > explainsFor
+		stoppedLongAgo := t.Deliberate && in.Now.Sub(t.Since) > explainsFor
+		unrelated := failedLongBefore || stoppedLongAgo
+		if unrelated && !t.Acting {
+			continue
+		}
 		switch {
-		case in.StartsAt.Sub(t.Since) > explainsFor && !t.Acting:
-		case t.Deliberate && in.Now.Sub(t.Since) > explainsFor && !t.Acting:
-		case in.ran():
+		case in.serverRuns():
 			return hold("sql_server", in.retrySoon(), "%s may only be waiting for a database: %s has an open incident", in.Service, t.VM)
 		case t.Handled && t.VM == in.Subject.VM.Name:
 			return hold("same_vm", in.retrySoon(), "Hypervigil first handles another fault of %s", t.VM)

@@ -43,8 +43,8 @@ func related(in *Input, snap *evidence.Snapshot) Verdict {
 	return pass("the restart of %s stops no SQL Server, and starts no service that may be stopped on purpose", in.Service)
 }
 
-// required checks the services that Windows would start together with the subject: the start of SQL Server Agent starts its SQL Server. Only
-// a service that starts on demand may be stopped, such as the one that shares its process with W3SVC.
+// required checks the services that Windows would start together with the subject: the start of SQL Server Agent starts its SQL
+// Server. Only a service that starts on demand may be stopped, such as the one that shares its process with W3SVC.
 func (in *Input) required(snap *evidence.Snapshot) Verdict {
 	if !snap.Required.Known() {
 		return hold(reasonUnreadable, in.retrySoon(), "cannot read the services that %s depends on: %s", in.Service, snap.Required.Why())
@@ -58,7 +58,8 @@ func (in *Input) required(snap *evidence.Snapshot) Verdict {
 	for _, s := range snap.Required.Value {
 		onDemand := s.State == wmi.ServiceStopped && s.StartMode == "Manual" && !config.IsSQLServer(s.Name)
 		if s.State != wmi.ServiceRunning && !onDemand {
-			return hold("required", in.retrySoon(), "%s depends on %s, which is in state %q, and Windows would start both", in.Service, s.Name, s.State).
+			return hold("required", in.retrySoon(), "%s depends on %s, which is in state %q, and Windows would start both",
+				in.Service, s.Name, s.State).
 				withHint("if nobody works on %s, run:", s.Name).withCommand("%s", in.inGuest("Start-Service -Name "+display.PowerShell(s.Name)))
 		}
 	}

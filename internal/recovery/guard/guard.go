@@ -67,9 +67,9 @@ func (v Verdict) Asks() []string {
 // Stops reports whether the verdict delays or prevents a command.
 func (v Verdict) Stops() bool { return v.Outcome != Pass && v.Outcome != NotApplicable }
 
-// Attempt is a rung that was started, which the manual calls an action. Limits, cool-downs, rates and latches are computed from the attempts
-// of all incidents (G5, G14 to G16): there is no other count. An incident stores its attempts without VM, Instance, Incident, ByHand and
-// OfService, and adds them for the guards.
+// Attempt is a rung that was started, which the manual calls an action. Limits, cool-downs, rates and latches are computed from the
+// attempts of all incidents (G5, G14 to G16): there is no other count. An incident stores its attempts without VM, Instance, Incident,
+// ByHand and OfService, and adds them for the guards.
 type Attempt struct {
 	VM       evidence.VM `json:"-"`
 	Instance string      `json:"-"`
@@ -314,7 +314,7 @@ var guards = []Guard{
 	relatedGuard(),
 	transitionGuard(),
 	movedGuard(),
-	oneControllerGuard(),
+	otherAutomationGuard(),
 	clusterFirstGuard(),
 	stormGuard(),
 	siblingsGuard(),
@@ -364,7 +364,8 @@ func (g *Guard) evaluate(in *Input) Verdict {
 	if in.ByHand != nil && v.Outcome == Propose { // an operator has decided already, so that there is nobody left to ask
 		v.Outcome = Refuse
 	}
-	v.Guard, v.Name = g.ID, g.Name
+	v.Guard = g.ID
+	v.Name = g.Name
 	switch {
 	case !v.Stops():
 	case v.Reason == reasonUnreadable, v.Reason == reasonNeverRead, v.Reason == "no_evidence":
@@ -376,19 +377,24 @@ func (g *Guard) evaluate(in *Input) Verdict {
 	return mutated(in.Subject.Fault, v)
 }
 
-// Decide returns the verdict that decides. A refusal, or that no action would help, counts before a wait, because it stays when
-// the wait is over. Only a missing destination counts after it, because a node may return meanwhile, and the next action of the
-// ladder may interrupt SQL Server. A wait counts before a proposal, because an approval would not end the wait. But a fault that is
-// not confirmed yet, or a dry run's reading that failed, comes before everything that later guards say. Of equal results the first
-// in order counts. Guards about who may act (Late) count after all those about the fault, and of these the mode and an approval last. So an
-// observed incident shows the same reason as one that is acted on. What was proposed and then approved (G23) does not stop a
-// command. The second result is false if every guard passes.
+// Decide returns the verdict that decides. The second result is false if every guard passes. What was proposed and then approved
+// (G23) counts as passed. The others count in this order, and of equal ones the first:
+//
+//  1. A refusal, or that no action would help. It stays when a wait is over.
+//  2. A wait. An approval would not end it.
+//  3. A missing destination. A node may return during the wait, and the next action of the ladder may interrupt SQL Server.
+//  4. A proposal.
+//  5. The guards about who may act (Late). So an observed incident shows the same reason as one that is acted on.
+//  6. The mode and the approval.
+//
+// If the fault is not confirmed yet, or a reading of a dry run failed, the guards after that one do not count.
 func Decide(verdicts []Verdict) (Verdict, bool) {
 	approved := slices.ContainsFunc(verdicts, func(v Verdict) bool { return v.Guard == approvalID && v.Outcome == Pass })
 	var wait, nowhere, proposal, late, last Verdict
 	for _, v := range verdicts {
+		settled := approved && v.Outcome == Propose
 		switch {
-		case !v.Stops() || v.Outcome == Propose && approved:
+		case !v.Stops() || settled:
 		case v.Guard == modeID || v.Guard == approvalID:
 			last = first(last, v)
 		case v.Means(WhoMayAct):
@@ -455,13 +461,11 @@ func propose(reason, format string, args ...any) Verdict {
 // mostRestrictive is the result of a guard that checks several things. A hold or refusal counts before a proposal, because the
 // approval of a proposal must not cover the other.
 func mostRestrictive(verdicts ...Verdict) Verdict {
-	for _, least := range []func(Outcome) bool{
-		func(o Outcome) bool { return o == Hold || o == Refuse },
-		func(o Outcome) bool { return o == Propose },
-	} {
-		if n := slices.IndexFunc(verdicts, func(v Verdict) bool { return least(v.Outcome) }); n >= 0 {
-			return verdicts[n]
-		}
+	if n := slices.IndexFunc(verdicts, func(v Verdict) bool { return v.Outcome == Hold || v.Outcome == Refuse }); n >= 0 {
+		return verdicts[n]
+	}
+	if n := slices.IndexFunc(verdicts, func(v Verdict) bool { return v.Outcome == Propose }); n >= 0 {
+		return verdicts[n]
 	}
 	return verdicts[len(verdicts)-1]
 }

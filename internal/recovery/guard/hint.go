@@ -22,7 +22,8 @@ func (h Hint) after(text string) Hint { return Hint{text + h.Text, h.Command} }
 
 // WithHint returns the verdict with another hint.
 func (v Verdict) WithHint(h Hint) Verdict {
-	v.Unblock, v.Command = h.String(), h.Command
+	v.Unblock = h.String()
+	v.Command = h.Command
 	return v
 }
 
@@ -46,15 +47,30 @@ func (v Verdict) Hint() Hint {
 
 // onlyTime lists the waits that only time ends, by guard and reason. "" stands for the verdicts that bring no hint of their own.
 var onlyTime = map[string][]string{
-	"G5": {"", "in_flight", "settling"}, "G7": {""}, "G8": {""}, "G9": {""}, "G10": {""},
+	"G5":  {"", "in_flight", "settling"},
+	"G7":  {""},
+	"G8":  {""},
+	"G9":  {""},
+	"G10": {""},
 	"G11": {"vm_monitoring", "heartbeat_monitoring", "load_balancing", "service_recovery"},
-	"G12": {""}, "G13": {""}, "G14": {""}, "G16": {""}, "G17": {""}, "G21": {"locked"}, "G31": {"pending"}, "G37": {""}, "G38": {""}, "G39": {""},
+	"G12": {""},
+	"G13": {""},
+	"G14": {""},
+	"G16": {""},
+	"G17": {""},
+	"G21": {"locked"},
+	"G31": {"pending"},
+	"G37": {""},
+	"G38": {""},
+	"G39": {""},
 }
 
 // Todo is what somebody can do to change the verdict; empty if only time does.
 func (v Verdict) Todo() Hint {
 	reasons := onlyTime[v.Guard]
-	if v.Outcome == Hold && v.Reason != "" && slices.Contains(reasons, v.Reason) || slices.Contains(reasons, "") && v.Unblock == byID[v.Guard].Hint {
+	listedWait := v.Outcome == Hold && v.Reason != "" && slices.Contains(reasons, v.Reason)
+	listedHint := slices.Contains(reasons, "") && v.Unblock == byID[v.Guard].Hint
+	if listedWait || listedHint {
 		return Hint{}
 	}
 	return v.Hint()

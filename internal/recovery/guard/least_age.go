@@ -16,7 +16,8 @@ func LeastAge(fault evidence.Fault, p *config.Policy, info wmi.Info) (least time
 	if !known {
 		return 0, "fault class " + string(fault) + " is only reported", false
 	}
-	if least, why = c.least(p, info); least == never {
+	least, why = c.least(p, info)
+	if least == never {
 		return 0, why, false
 	}
 	return least, why, true

@@ -57,8 +57,8 @@ var byID = func() map[string]*Guard {
 	return all
 }()
 
-// Means reports whether a verdict has one of some meanings. One that passes has none, and neither has one of an unknown guard, which another
-// release of Hypervigil may have written.
+// Means reports whether a verdict has one of some meanings. One that passes has none, and neither has one of an unknown guard, which
+// another release of Hypervigil may have written.
 func (v Verdict) Means(m Meaning) bool {
 	if !v.Stops() {
 		return false
@@ -120,7 +120,14 @@ func Without(verdicts []Verdict, m Meaning) []Verdict {
 
 // Unsure reports whether the verdict only says that a reading failed, or that more are needed. It neither confirms a fault nor denies it.
 func (v Verdict) Unsure() bool {
-	return v.Unread() || v.Outcome == Hold && (v.Means(MoreReadings|MoreTime) || v.Means(NoAlert) && v.Reason == reasonUnreachable)
+	if v.Unread() {
+		return true
+	}
+	if v.Outcome != Hold {
+		return false
+	}
+	alertUnread := v.Means(NoAlert) && v.Reason == reasonUnreachable
+	return v.Means(MoreReadings|MoreTime) || alertUnread
 }
 
 // Causes leaves out the verdicts that only follow from another one: what a guard does not know because a reading failed.
@@ -129,8 +136,10 @@ func Causes(verdicts []Verdict) []Verdict {
 	silent := slices.ContainsFunc(verdicts, func(v Verdict) bool { return v.Reason == reasonGuestSilent })
 	return slices.DeleteFunc(slices.Clone(verdicts), func(v Verdict) bool {
 		if unread { // a dry run
-			return v.Outcome == Hold && v.Guard != readingsID && v.Guard != rightsCheck.ID && v.Reason != reasonTooSlow
+			ownCause := v.Guard == readingsID || v.Guard == rightsCheck.ID || v.Reason == reasonTooSlow
+			return v.Outcome == Hold && !ownCause
 		}
-		return silent && (v.Reason == reasonUnreadable || v.Reason == reasonNeverRead)
+		readingFailed := v.Reason == reasonUnreadable || v.Reason == reasonNeverRead
+		return silent && readingFailed
 	})
 }

@@ -23,7 +23,8 @@ func Mutated(id string) bool { return slices.Contains(mutants, id) }
 func mutated(fault evidence.Fault, v Verdict) Verdict {
 	for _, id := range mutants {
 		guard, only, _ := strings.Cut(id, "/")
-		if guard == v.Guard && (only == "" || only == string(fault) || only == v.Reason) {
+		covered := only == "" || only == string(fault) || only == v.Reason
+		if guard == v.Guard && covered {
 			return Verdict{Guard: v.Guard, Name: v.Name, Outcome: Pass, Detail: "a mutant, which always says yes"}
 		}
 	}

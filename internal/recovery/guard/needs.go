@@ -12,7 +12,9 @@ import (
 func Needs(in *Input, ids ...string) []evidence.Field {
 	all := make([]evidence.Field, 0, 2*len(guards))
 	for n := range guards {
-		if g := &guards[n]; g.Needs != nil && g.applies(in) && (len(ids) == 0 || slices.Contains(ids, g.ID)) {
+		g := &guards[n]
+		wanted := len(ids) == 0 || slices.Contains(ids, g.ID)
+		if wanted && g.Needs != nil && g.applies(in) {
 			all = append(all, g.Needs(in)...)
 		}
 	}

@@ -8,7 +8,8 @@ import "slices"
 func Precheck(in Input) (Verdict, bool) {
 	in.Snapshots = nil
 	brake := stormGuard()
-	brake.Check, brake.Needs = (*Input).braked, nil
+	brake.Check = (*Input).braked
+	brake.Needs = nil
 	var all []Verdict
 	for _, g := range []Guard{holdOffGuard(), coolDownGuard(), budgetGuard(), rateGuard(), brake, pauseGuard(), deadManGuard()} {
 		if v := g.evaluate(&in); !v.Unread() {
@@ -20,6 +21,13 @@ func Precheck(in Input) (Verdict, bool) {
 
 // Passing reports whether the result of a readiness check may be outdated, because Precheck knows better.
 func (v Verdict) Passing() bool {
-	return slices.Contains([]string{"G13", "G14", "G16", "G29"}, v.Guard) || v.Guard == "G15" && v.Outcome == Propose ||
-		v.Guard == "G21" && (v.Reason == "paused" || v.Reason == "in_maintenance" || v.Reason == "change_window")
+	switch v.Guard {
+	case "G13", "G14", "G16", "G29":
+		return true
+	case "G15":
+		return v.Outcome == Propose
+	case "G21":
+		return slices.Contains([]string{"paused", "in_maintenance", "change_window"}, v.Reason)
+	}
+	return false
 }
