@@ -29,7 +29,11 @@ func (in *Input) moveAutomation() Verdict {
 	}
 	moveWorks := in.failback()
 	if in.notLive() {
-		moveWorks = propose(reasonNotLive, notLiveWhy).
+		why := notLiveWhy
+		if moveWorks.Outcome == Propose { // one approval covers both
+			why += ", and " + moveWorks.Detail
+		}
+		moveWorks = propose(reasonNotLive, "%s", why).
 			withHint("move the VM in Failover Cluster Manager, or approve the action if SQL Server may pause; then run %s preflight conformance",
 				display.Program)
 	}

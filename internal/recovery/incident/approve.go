@@ -143,7 +143,11 @@ func (st *stepper) approved(e Approved) {
 	request := Approval{ID: e.ID, Approval: guard.Approval{By: e.By, Plan: e.Plan, At: st.now}}
 	request.Refused, request.Why = st.unapprovable(i, e)
 	if len(i.Approvals) >= keepApprovals {
-		i.Approvals = slices.Delete(i.Approvals, 0, 1)
+		oldest := 0
+		if i.approval() == &i.Approvals[0] { // a client that repeats its request must not push it out
+			oldest = 1
+		}
+		i.Approvals = slices.Delete(i.Approvals, oldest, oldest+1)
 	}
 	if request.Refused != "" {
 		i.Approvals = append(i.Approvals, request)

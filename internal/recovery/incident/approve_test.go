@@ -64,6 +64,18 @@ func (h *harness) sent(commands int) {
 	}
 }
 
+func TestRepeatedRequestsDoNotPushAnApprovalOut(t *testing.T) {
+	t.Parallel()
+	w, i := approvable(t)
+	for range 40 {
+		w.approve(i.ID, "ada", i.Offer.Plan)
+	}
+	w.sent(1)
+	if approvals := incidentOf(w, i.ID).Approvals; approvals[0].Refused != "" || len(approvals) > 16 {
+		t.Errorf("%d requests are kept, and the first is %+v; want the approval and at most 15 others", len(approvals), approvals[0])
+	}
+}
+
 func TestAnApprovedPlanIsCarriedOutOnce(t *testing.T) {
 	t.Parallel()
 	w, i := approvable(t)
