@@ -30,8 +30,8 @@ func StoppedDependents(in *Input) []wmi.Service {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(snap.Dependents.Value), func(d wmi.Service) bool {
-		startedByHand := d.StartMode == "Manual" && slices.Contains(base.Manual, d.Name)
-		meantToRun := d.StartMode == "Auto" || startedByHand
+		alwaysManual := d.StartMode == "Manual" && slices.Contains(base.Manual, d.Name)
+		meantToRun := d.StartMode == "Auto" || alwaysManual
 		ranBefore := slices.Contains(base.Dependents, d.Name)
 		return d.State != wmi.ServiceStopped || !meantToRun || !ranBefore
 	})

@@ -61,7 +61,7 @@ func (in *Input) confirmFaultNeeds() []evidence.Field {
 // confirmFault is G8. It passes if the receiver's own readings confirm the fault. The exporter's view is the alert (G7).
 //
 // What confirms a fault depends on its class: see confirm in class_NAME.go. Most classes need several snapshots in a row (agreed).
-// A reading that failed counts neither for nor against the fault.
+// A reading that failed does not disprove the fault, but the count starts again.
 func confirmFault(in *Input, snap *evidence.Snapshot) Verdict {
 	class, known := ClassOf(in.Subject.Fault)
 	loginWorks := snap.Login.Known() && snap.Login.Value.Up

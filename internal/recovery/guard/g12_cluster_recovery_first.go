@@ -30,23 +30,23 @@ func clusterFirstGuard() Guard {
 func clusterFirst(in *Input) Verdict {
 	sameSubnet := heartbeat(in.Info)
 	crossSubnet := in.Info.CrossSubnetDelay * time.Duration(in.Info.CrossSubnetThreshold)
-	heartbeat := max(sameSubnet, crossSubnet)
+	detection := max(sameSubnet, crossSubnet)
 	if !in.class().Silent {
 		return pass("the host answered after the fault, so the cluster has nothing to recover")
 	}
-	if heartbeat == 0 {
+	if detection == 0 {
 		return hold(reasonUnreadable, in.retrySoon(), "the heartbeat settings of the cluster were not read yet")
 	}
 	if in.Opened.IsZero() || in.StartsAt.IsZero() { // the zero time would look as if the wait were over
 		return hold(reasonUnreadable, in.retrySoon(), "the cluster may still recover the VM itself: the alert has no start time")
 	}
 	if !in.class().NodeLost {
-		if over := in.Opened.Add(heartbeat + lossMargin); in.Now.Before(over) {
+		if over := in.Opened.Add(detection + lossMargin); in.Now.Before(over) {
 			return hold("cluster_first", over, "the cluster may need until %s to detect a dead host", in.clock(over))
 		}
-		return pass("the cluster has had enough time to detect a dead host (%s)", display.Duration(heartbeat))
+		return pass("the cluster has had enough time to detect a dead host (%s)", display.Duration(detection))
 	}
-	wait := max(hostWait, heartbeat+in.Info.ResiliencyDefaultPeriod+hostMargin)
+	wait := max(hostWait, detection+in.Info.ResiliencyDefaultPeriod+hostMargin)
 	over := in.dated(in.StartsAt).Add(wait)
 	if in.Now.Before(over) {
 		return hold("cluster_first", over, "the cluster has time until %s to start the VM on another node", in.clock(over))

@@ -94,7 +94,8 @@ func deliberate(in *Input) Verdict {
 	return in.whyStopped(snap)
 }
 
-// whyStopped is G31 for a service that is stopped. It passes if the exit code or the newest event shows a failure.
+// whyStopped is G31 for a service that is stopped. It passes if the exit code or the newest event shows a failure, unless SQL Server has
+// logged a request to stop. The policy may also heal a deliberate stop.
 func (in *Input) whyStopped(snap *evidence.Snapshot) Verdict {
 	s := snap.Service.Value
 	read := stopOf(snap)

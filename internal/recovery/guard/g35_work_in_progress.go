@@ -61,8 +61,8 @@ func (in *Input) busyNeeds() []evidence.Field {
 	return add(list, in.usesHealthReport(), evidence.FieldDiagnostics)
 }
 
-// busy is G35. It passes if the action interrupts no work on the VM or in SQL Server. All such work ends by itself. If it takes
-// longer than a hold may last, an operator is called.
+// busy is G35. It passes if the action interrupts or slows down no work on the VM or in SQL Server. Before SQL Server is ended, the VM must
+// also be healthy. All such work ends by itself. If it takes longer than a hold may last, an operator is called.
 func busy(in *Input, snap *evidence.Snapshot) Verdict {
 	var verdicts []Verdict
 	switch {

@@ -91,8 +91,8 @@ func (r Rung) Kills(f evidence.Fault) bool {
 	if !ok || spec.Destructive {
 		return true
 	}
-	serverRuns := f != evidence.Service && !f.OfService()
-	return r == RestartService && serverRuns
+	sqlServerMayRun := f != evidence.Service && !f.OfService()
+	return r == RestartService && sqlServerMayRun
 }
 
 // Case is what a plan is made from.
