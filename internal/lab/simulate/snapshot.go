@@ -134,7 +134,7 @@ func (r *run) snapshot(e incident.Read, turn gateway.Turn) *snapshot {
 		work: v.At, bound: at == v, loginKnown: e.Query.Instance == evidence.NoInstance && !r.is(opBlindSQL, vm.Name) ||
 			r.Barred(vm.Name, e.Query.Instance) == dial.Answered,
 	}
-	s.nameLate = isLate(turn, evidence.FieldGuest)
+	s.nameLate = nameIsLate(turn)
 	s.silent = r.Manner(v) != gateway.Answers
 	s.stay = len(r.judge.stays[v.Name]) - 1
 	if e.Purpose == incident.Send && r.Is(gateway.SlowLogin, vm.Name) {
@@ -246,9 +246,14 @@ func arrives(turn gateway.Turn, field evidence.Field, of string) bool {
 	})
 }
 
-// isLate reports whether a question was asked, and its answer does not arrive.
-func isLate(turn gateway.Turn, field evidence.Field) bool {
-	return slices.Contains(turn.Query.Fields, field) && !arrives(turn, field, "")
+// quickName is how long a guest may need for its name, and still has to be compared (G33).
+const quickName = time.Second
+
+// nameIsLate reports whether the guest needs longer for its name, and the receiver does not get it.
+func nameIsLate(turn gateway.Turn) bool {
+	return slices.ContainsFunc(turn.Replies, func(r gateway.Reply) bool {
+		return r.Field == evidence.FieldGuest && r.Needs > quickName && !r.Arrives
+	})
 }
 
 // slowOrFailing reports whether a node that can be reached needs long for its view, or answers with an error of its own.
