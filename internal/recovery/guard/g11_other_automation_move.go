@@ -27,16 +27,7 @@ func (in *Input) moveAutomation() Verdict {
 	if v := in.noGuestClusterInVM(); v.Outcome != Pass {
 		return v
 	}
-	moveWorks := in.failback()
-	if in.notLive() {
-		why := notLiveWhy
-		if moveWorks.Outcome == Propose { // one approval covers both
-			why += ", and " + moveWorks.Detail
-		}
-		moveWorks = propose(reasonNotLive, "%s", why).
-			withHint("move the VM in Failover Cluster Manager, or approve the action if SQL Server may pause; then run %s preflight conformance",
-				display.Program)
-	}
+	moveWorks := mostRestrictive(in.staysLive(), in.failback())
 	hostOverloaded := in.class().Starved
 	networkLost := in.class().Reads(evidence.FieldUplinks)
 	switch {
@@ -46,6 +37,16 @@ func (in *Input) moveAutomation() Verdict {
 		return mostRestrictive(moveWorks, in.protectedNetwork())
 	}
 	return mostRestrictive(moveWorks, pass("no cluster inside the guests manages an instance in the VM"))
+}
+
+// staysLive needs an approval if the cluster would probably interrupt the VM.
+func (in *Input) staysLive() Verdict {
+	if !in.notLive() {
+		return pass("the cluster has not saved a VM instead of live-migrating it")
+	}
+	return propose(reasonNotLive, notLiveWhy).
+		withHint("move the VM in Failover Cluster Manager, or approve the action if SQL Server may pause; then run %s preflight conformance",
+			display.Program)
 }
 
 // protectedNetwork waits if the cluster monitors the VM's network.

@@ -3,7 +3,6 @@ package guard
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
@@ -56,14 +55,7 @@ func siblings(in *Input, snap *evidence.Snapshot) Verdict {
 		}
 	}
 	all := mostRestrictive(append(verdicts, pass("no healthy instance would be interrupted (%d checked)", others))...)
-	if all.Outcome == Propose { // an operator has to know all of them to approve this
-		var details []string
-		for _, v := range verdicts {
-			if v.Outcome == Propose {
-				details = append(details, v.Detail)
-			}
-		}
-		all.Detail = strings.Join(details, "; ")
+	if all.Outcome == Propose {
 		all.Instances = toApprove
 	}
 	return all

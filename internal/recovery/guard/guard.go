@@ -47,6 +47,8 @@ type Verdict struct {
 	Confirm []Confirmation `json:"confirm,omitempty"`
 	// Instances lists the other instances that need the approval (G34). An approval covers no others.
 	Instances []InstanceReason `json:"instances,omitempty"`
+	// Also lists further reasons of the same guard that need the approval.
+	Also []string `json:"-"`
 }
 
 // InstanceReason is why the interruption of another instance needs an approval.
@@ -58,6 +60,9 @@ type InstanceReason struct {
 // Asks lists what an approval of the verdict has to cover.
 func (v Verdict) Asks() []string {
 	asks := []string{v.Guard + " " + v.Reason}
+	for _, reason := range v.Also {
+		asks = append(asks, v.Guard+" "+reason)
+	}
 	for _, other := range v.Instances {
 		asks = append(asks, v.Guard+" "+other.Reason+" "+other.Instance)
 	}
@@ -465,9 +470,25 @@ func mostRestrictive(verdicts ...Verdict) Verdict {
 		return verdicts[n]
 	}
 	if n := slices.IndexFunc(verdicts, func(v Verdict) bool { return v.Outcome == Propose }); n >= 0 {
-		return verdicts[n]
+		return verdicts[n].withProposals(verdicts[n+1:])
 	}
 	return verdicts[len(verdicts)-1]
+}
+
+// withProposals adds the other proposals of a guard to its first. One approval covers all, so the operator must read all.
+func (v Verdict) withProposals(others []Verdict) Verdict {
+	for _, other := range others {
+		if other.Outcome != Propose {
+			continue
+		}
+		v.Detail += "; " + other.Detail
+		for _, reason := range append([]string{other.Reason}, other.Also...) {
+			if reason != v.Reason && !slices.Contains(v.Also, reason) {
+				v.Also = append(slices.Clip(v.Also), reason)
+			}
+		}
+	}
+	return v
 }
 
 // last is the newest snapshot; ok is false if there is none.

@@ -45,6 +45,7 @@ func TestEveryFieldOfAnIncidentIsRecorded(t *testing.T) {
 	replaced := []string{
 		"Snapshots", "Verdicts", "Destinations", "Service", "Asked", "QueryID", "Next", "Healthy", "HeldSince", "StalledSince", "UnprovenSince",
 		"RecoveredAt", "UnreadableSince", "StoppedSince", "Confirmed", "Recovery", "recorded", "Alert.ReceivedAt",
+		"StuckDumps", // a restart drops the plan that it belongs to
 		"Commands.Claimed", "Commands.Queued", "Commands.Percent", "Commands.Progressed", "Commands.Agreed",
 	}
 	check := func(name string, same bool) {
