@@ -348,14 +348,12 @@ func FailedWithCode(s wmi.Service) bool {
 	return !s.StoppedWithoutError() && s.ExitCode != exitProcessAborted
 }
 
+// newestEvent takes the first of several events of one second. The log has whole seconds, and its events are listed newest first.
 func newestEvent(events []wmi.Event) (wmi.Event, bool) {
-	var newest wmi.Event
-	for _, e := range events {
-		if !e.At.Before(newest.At) {
-			newest = e
-		}
+	if len(events) == 0 {
+		return wmi.Event{}, false
 	}
-	return newest, len(events) > 0
+	return slices.MaxFunc(events, func(a, b wmi.Event) int { return a.At.Compare(b.At) }), true
 }
 
 // stopped refuses a deliberate stop, unless the policy heals one of SQL Server after a time.

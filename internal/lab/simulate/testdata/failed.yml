@@ -747,3 +747,12 @@
   paced: true
   ops:
     - {at: 5m13.628s, kind: ack}
+- name: a crash in the second of a start counted as the older of the two events
+  variant: guests that recover by themselves
+  seed: 1798517628552840293
+  calm: SQL02
+  calm_fault: service-crash
+  quirks: [query-fails-after-move, load-of-host]
+  paced: true
+  ops:
+    - {at: 1m2s, kind: fault, vm: SQL02, instance: MSSQLSERVER, what: service-crash}
