@@ -8,11 +8,12 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/meter"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/quiet"
 )
 
 // TestWhatAHostIsAskedInAMinute scrapes 48 VMs on 3 hosts as often as Prometheus does at the speed standard.
 func TestWhatAHostIsAskedInAMinute(t *testing.T) {
-	t.Parallel()
+	quiet.Need(t) // the exporter follows the speed of each machine
 	spec := model.Default(model.Quick()).Sized(48, 3)
 	s := serveSpec(t, spec, lab.ConfigOptions{})
 	minute := func() meter.Usage {

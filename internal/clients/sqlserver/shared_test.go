@@ -15,6 +15,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/sqlengine"
 	"github.com/hypervigil/hypervigil/internal/lab/tdsserver"
+	"github.com/hypervigil/hypervigil/internal/test/support/quiet"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
 )
 
@@ -97,7 +98,7 @@ func (f fixture) keeping(t *testing.T) *Prober {
 
 // TestReportsShareOneLogin: reports share a connection, even at the same time. Availability always logs in.
 func TestReportsShareOneLogin(t *testing.T) {
-	t.Parallel()
+	quiet.Need(t)
 	var l *logins
 	var p *Prober
 	for range tries { // a report that waits too long for the others logs in itself
