@@ -48,7 +48,7 @@ const (
 	// recent is how long an event counts as recent: an acceptance, a start of a peer, or the permission for a second try.
 	recent = 2 * time.Minute
 	// secondTryDelay is the wait before a second try. A peer gets one if it accepted the password recently, because a SQL Server that
-	// cannot reach its domain for a moment rejects the right password, too. A second try that is not used expires after recent.
+	// cannot reach its domain for a moment rejects the right password, too.
 	secondTryDelay = 10 * time.Second
 	// startupDelay replaces secondTryDelay after a start of the peer, which takes about a minute to reach its domain.
 	startupDelay = time.Minute
@@ -198,6 +198,7 @@ type peerState struct {
 	unreachableAt  time.Time // see Restarted
 	secondTryAt    time.Time // from when a second try is allowed; zero if none is
 	doubted        bool      // the rejection is not certain, and counts only until secondTryAt
+	wasStarting    bool      // the peer was starting when it rejected the password
 	secondTrySaved bool      // the second try was saved for an operator
 	pending        *Try      // as account.pending, for an account of this peer alone
 	retry          retry
@@ -207,22 +208,22 @@ type peerState struct {
 func (p *peerState) acceptedRecently(now time.Time) bool { return now.Sub(p.acceptedAt) <= recent }
 
 // heldUntil returns until when the peer must not be asked; zero if it may be.
-func (p *peerState) heldUntil(now time.Time) time.Time {
-	until := p.rejectedAt.Add(holdTime)
-	if p.doubted {
-		until = p.secondTryAt
+//
+// A peer may be down when its second try is due. A domain account keeps that try, because its password has worked before, and a domain
+// does not count its last two passwords (see Doubted). A machine counts each one, so its try waits until the rejection has expired.
+func (p *peerState) heldUntil(now time.Time, scope Scope) time.Time {
+	missedSecondTry := !p.doubted && now.Sub(p.secondTryAt) > recent
+	until := p.secondTryAt
+	switch {
+	case p.secondTryAt.IsZero():
+		until = p.rejectedAt.Add(holdTime)
+	case missedSecondTry && scope == Machine:
+		until = p.rejectedAt.Add(rejectionExpiry)
 	}
 	if p.rejection == nil || !now.Before(until) {
 		return time.Time{}
 	}
-	hasSecondTry := !p.secondTryAt.IsZero() && now.Sub(p.secondTryAt) <= recent
-	if !hasSecondTry {
-		return until
-	}
-	if now.Before(p.secondTryAt) {
-		return p.secondTryAt
-	}
-	return time.Time{}
+	return until
 }
 
 // New returns the Guard of an account. It logs which passwords are not sent, and until when.
@@ -303,7 +304,7 @@ func (g *Guard) Held() time.Time {
 	}
 	last := time.Time{}
 	for _, p := range g.peers {
-		if until := p.heldUntil(now); until.After(last) {
+		if until := p.heldUntil(now, g.scope); until.After(last) {
 			last = until
 		}
 	}
@@ -326,7 +327,7 @@ func (g *Guard) usePassword(digest [sha256.Size]byte) {
 // The caller holds the lock.
 func (g *Guard) blocked(now time.Time, peer string) (*peerState, *Blocked) {
 	p := g.peer(peer)
-	if until := p.heldUntil(now); !until.IsZero() {
+	if until := p.heldUntil(now, g.scope); !until.IsZero() {
 		return p, &Blocked{Err: p.rejection, Until: until}
 	}
 	if g.scope != Domain {

@@ -157,3 +157,74 @@ func TestABootAfterAPowerFailure(t *testing.T) {
 		}
 	})
 }
+
+// TestACrashAfterABootKeepsTheSecondTry: SQL Server rejects the right password at its start, and is then down for some minutes.
+func TestACrashAfterABootKeepsTheSecondTry(t *testing.T) {
+	t.Parallel()
+	const down = 5 * time.Minute
+	for scope, want := range map[Scope]time.Duration{Domain: down, Machine: rejectionExpiry} {
+		synctest.Test(t, func(t *testing.T) {
+			d := &directory{password: "right"}
+			login := bootedGuest(t, NewSparing(scope, log.NewNopLogger()), d)
+			d.password = "not checked yet"
+			if err := login("sql01:1433"); !errors.Is(err, errWrong) {
+				t.Fatalf("%v: the first login: %v, want the rejection", scope, err)
+			}
+			rejected := time.Now()
+			d.password = "right"
+			time.Sleep(down)
+			for login("sql01:1433") != nil {
+				time.Sleep(time.Second)
+			}
+			if took := time.Since(rejected); took != want {
+				t.Errorf("%v: accepted after %s, want %s", scope, took, want)
+			}
+		})
+	}
+}
+
+// TestTwoLateSecondTriesLockNoAccount: the password has changed, and each program reaches the peer again at another time.
+func TestTwoLateSecondTriesLockNoAccount(t *testing.T) {
+	t.Parallel()
+	for _, scope := range []Scope{Machine, Domain} {
+		for exporterBack := 1; exporterBack < 55; exporterBack += 2 {
+			for receiverBack := 1; receiverBack < 55; receiverBack += 2 {
+				synctest.Test(t, func(t *testing.T) {
+					d := &directory{password: "right"}
+					exporter := bootedGuest(t, New(scope, log.NewNopLogger()), d)
+					receiver := bootedGuest(t, NewSparing(scope, log.NewNopLogger()), d)
+					d.password = "new"
+					for minute := range 3 * 60 {
+						if minute == 0 || minute >= exporterBack {
+							_ = exporter("sql01:1433")
+						}
+						if minute == 0 || minute >= receiverBack {
+							_ = receiver("sql01:1433")
+						}
+						time.Sleep(time.Minute)
+					}
+					if d.locked {
+						t.Errorf("%v: back after %d and %d min: the account is locked", scope, exporterBack, receiverBack)
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestOnlyTheFirstRejectionIsBlamedOnTheStart(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := &directory{password: "right"}
+		g := New(Domain, log.NewNopLogger())
+		login := bootedGuest(t, g, d)
+		d.password = "new"
+		for _, want := range []bool{true, false} {
+			_ = login("sql01:1433")
+			if hold := g.Hold(); len(hold.Peers) != 1 || hold.Starting != want {
+				t.Errorf("%+v, want one peer and Starting %t", hold, want)
+			}
+			time.Sleep(startupDelay)
+		}
+	})
+}

@@ -68,6 +68,8 @@ type Hold struct {
 	Peers []string
 	// Until is when the next try is. RetryFrom is from when Retry allows one; zero if it does now.
 	Until, RetryFrom time.Time
+	// Starting says that each of the peers was starting, and gets its second try in a moment. The password is probably right.
+	Starting bool
 }
 
 // Hold returns where the password is held back. It has no peers if it may be sent to all.
@@ -79,6 +81,7 @@ func (g *Guard) Hold() Hold {
 
 // hold is Hold for a caller with the lock. Until and RetryFrom are the earliest times among the peers.
 func (g *Guard) hold(now time.Time) (h Hold) {
+	starting := 0
 	for _, peer := range slices.Sorted(maps.Keys(g.peers)) {
 		p := g.peers[peer]
 		_, held := g.blocked(now, peer)
@@ -97,8 +100,13 @@ func (g *Guard) hold(now time.Time) (h Hold) {
 		if len(h.Peers) == 0 || from.Before(h.RetryFrom) {
 			h.RetryFrom = from
 		}
+		triesAgainSoon := !p.secondTryAt.IsZero() && held.Until.Sub(now) <= startupDelay
+		if p.wasStarting && triesAgainSoon {
+			starting++
+		}
 		h.Peers = append(h.Peers, peer)
 	}
+	h.Starting = starting > 0 && starting == len(h.Peers)
 	if !h.RetryFrom.After(now) {
 		h.RetryFrom = time.Time{}
 	}

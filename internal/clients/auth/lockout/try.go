@@ -113,7 +113,7 @@ func (t *Try) Unanswered(err error) {
 		err = &unansweredError{peer: t.peer, err: err}
 		*p = peerState{rejection: err, rejectedAt: now, secondTryAt: now.Add(startupDelay), doubted: true}
 		g.account.countRejection(now, err)
-		until := p.heldUntil(now)
+		until := p.heldUntil(now, g.scope)
 		const peerAccepted = false // nobody has accepted the password yet
 		if accountHeld := g.account.heldUntil(now, peerAccepted, g.limit()); !accountHeld.IsZero() {
 			until = accountHeld
@@ -217,7 +217,7 @@ func (t *Try) refused(err error, pause time.Duration, probablyRight func(*peerSt
 		firstRejection := g.scope == Machine || g.account.refusals == 0
 		// probablyRight reads the last acceptance, so it must run before the state of the peer is replaced.
 		getsSecondTry := probablyRight(p, now) && firstRejection
-		*p = peerState{rejection: err, rejectedAt: now}
+		*p = peerState{rejection: err, rejectedAt: now, wasStarting: t.isStarting || pause == startupDelay}
 		switch {
 		case getsSecondTry && pause == secondTryByOperator:
 			p.secondTrySaved = true
@@ -231,7 +231,7 @@ func (t *Try) refused(err error, pause time.Duration, probablyRight func(*peerSt
 		}
 		g.account.rejectedAtStart = pause == startupDelay
 		_ = level.Warn(g.logger).Log("msg", "password rejected, not sent again for now", "peer", t.peer, "until",
-			p.heldUntil(now).Format(time.RFC3339), "err", err)
+			p.heldUntil(now, g.scope).Format(time.RFC3339), "err", err)
 		return true
 	})
 }
