@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"html/template"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -29,7 +30,30 @@ import (
 var files embed.FS
 
 // pages are parsed when the package is loaded, so that a broken one cannot reach a user.
-var pages = template.Must(template.New("").Funcs(funcs()).ParseFS(files, "pages/*.html"))
+var pages = template.Must(parsePages())
+
+// continuation matches the break before a line of a page that begins with a tab. Such a line continues the one above without a space.
+var continuation = regexp.MustCompile(`\r?\n\t+`)
+
+func parsePages() (*template.Template, error) {
+	paths, err := fs.Glob(files, "pages/*.html")
+	if err != nil {
+		return nil, err
+	}
+	all := template.New("").Funcs(funcs())
+	for _, path := range paths {
+		source, err := files.ReadFile(path)
+		if err != nil {
+			return nil, err
+		}
+		name := strings.TrimPrefix(path, "pages/")
+		_, err = all.New(name).Parse(continuation.ReplaceAllString(string(source), ""))
+		if err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
 
 // The style and the script are part of each page, and the security policy allows only these two.
 var (
