@@ -37,6 +37,16 @@ func Last(d time.Duration, now time.Time) Period {
 	return Period{From: to.Add(-d), To: to, Live: true}
 }
 
+// Since returns the period without its part before a time. It may begin a little earlier, so that a step is a whole number of seconds.
+func (p Period) Since(t time.Time) Period {
+	const shortest = points * time.Second
+	length := max(p.To.Sub(t), 0).Truncate(shortest)
+	if length < p.To.Sub(p.From) {
+		p.From = p.To.Add(-length - shortest)
+	}
+	return p
+}
+
 // Around is the hour around a time, or the last hour if that is not over yet.
 func Around(t, now time.Time) Period {
 	if to := t.Add(30 * time.Minute).Truncate(time.Second); to.Before(now) {

@@ -119,9 +119,10 @@ func (r *reader) addCharts(ctx context.Context, k kind) {
 	}
 }
 
-// lineQuery is the query for the points of a line. Each point is the average over its step, unless the kind is steady.
+// lineQuery is the query for the points of a line. Each point is the average over its step, unless the kind is steady, or the step
+// is too short to hold two samples.
 func (k kind) lineQuery(step time.Duration) string {
-	if k.steady {
+	if k.steady || step <= finestResolution {
 		return k.query
 	}
 	resolution := max(step/samplesPerPoint, finestResolution)

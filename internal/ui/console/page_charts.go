@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/platform/display"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
 	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 	"github.com/hypervigil/hypervigil/internal/ui/chart"
 )
@@ -29,24 +31,29 @@ type chartRange struct {
 	length    time.Duration
 }
 
-// chartRanges lists them, the default first.
+// defaultRange is shown if a request names none. On a machine's first day, it begins with the first readings.
+const defaultRange = "24h"
+
 func chartRanges() []chartRange {
-	return []chartRange{{"24h", "24 h", 24 * time.Hour}, {"7d", "7 days", 7 * 24 * time.Hour}, {"30d", "30 days", 30 * 24 * time.Hour}}
+	const day = 24 * time.Hour
+	return []chartRange{{"1h", "1 h", time.Hour}, {defaultRange, "24 h", day}, {"7d", "7 days", 7 * day}, {"30d", "30 days", 30 * day}}
 }
 
-// rangeOf is the range that a request names, or the default if it names none. For an unknown name, it returns the default and false.
-func rangeOf(r *http.Request) (chartRange, bool) {
-	key := r.URL.Query().Get("range")
-	ranges := chartRanges()
-	if n := slices.IndexFunc(ranges, func(c chartRange) bool { return c.Key == key }); n >= 0 {
-		return ranges[n], true
+func rangeNamed(key string) (chartRange, bool) {
+	for _, r := range chartRanges() {
+		if r.Key == key {
+			return r, true
+		}
 	}
-	return ranges[0], key == ""
+	return chartRange{}, false
 }
 
 // chartsOf is the address of the charts for the page of a VM or a node.
 func chartsOf(path string, r *http.Request) string {
-	shown, _ := rangeOf(r)
+	shown, named := rangeNamed(r.URL.Query().Get("range"))
+	if !named {
+		return path + "/charts"
+	}
 	return path + "/charts?range=" + shown.Key
 }
 
@@ -63,6 +70,7 @@ type chartsPage struct {
 	Ranges  []chartRange // none for the hour around a time
 	Range   string
 	Path    string
+	New     bool   // the machine was not monitored before the period
 	Problem string // why charts are missing
 	// Unmarked says that the charts lack outages, because the history cannot be read.
 	Unmarked bool
@@ -109,6 +117,9 @@ func (c *console) charts(w http.ResponseWriter, r *http.Request, m machine) {
 		c.message(w, r, http.StatusBadRequest, "No such charts", err.Error(), m.Path)
 		return
 	}
+	if r.URL.Query().Get("range") == "" && p.Period.Live {
+		p.beginAt(p.Past.monitoredSince(m))
+	}
 	// script.js updates the frame of an open page every few seconds. That must not send queries to Prometheus.
 	onlyFrame := r.Header.Get(updateHeader) == "1"
 	if !onlyFrame {
@@ -136,15 +147,48 @@ func (p *chartsPage) choosePeriod(r *http.Request) error {
 		}
 		return nil
 	}
-	shown, ok := rangeOf(r)
+	shown, ok := rangeNamed(cmp.Or(r.URL.Query().Get("range"), defaultRange))
 	if !ok {
-		return fmt.Errorf("the range %q is not known; use 24h, 7d or 30d", display.Cut(r.URL.Query().Get("range"), 40))
+		return fmt.Errorf("the range %q is not known; use 1h, 24h, 7d or 30d", display.Cut(r.URL.Query().Get("range"), 40))
 	}
 	p.Period = chart.Last(shown.length, p.Now)
 	p.Heading = "Last " + shown.Name
 	p.Ranges = chartRanges()
 	p.Range = shown.Key
 	return nil
+}
+
+// beginAt leaves out the time before a machine was monitored, in which its charts would be empty.
+func (p *chartsPage) beginAt(monitored time.Time) {
+	if !monitored.After(p.Period.From) {
+		return
+	}
+	p.Period = p.Period.Since(monitored)
+	p.Heading = "Since monitoring began"
+	p.Range = ""
+	p.New = true
+}
+
+// monitoredSince is the first time in the last 30 days for which the history has a record of a machine. Without any, it is the beginning of
+// the history, and zero if that is not known.
+func (p past) monitoredSince(m machine) time.Time {
+	if p.Book == nil {
+		return time.Time{}
+	}
+	var beginnings []time.Time
+	for _, vm := range m.vms {
+		for _, subject := range history.SubjectsOf(m.cluster, vm) {
+			spans := p.Book.Spans(subject, p.From, p.now)
+			first := slices.IndexFunc(spans, func(s history.Span) bool { return s.State != history.Unrecorded })
+			if first >= 0 {
+				beginnings = append(beginnings, spans[first].From)
+			}
+		}
+	}
+	if len(beginnings) == 0 {
+		return p.Book.Since
+	}
+	return slices.MinFunc(beginnings, time.Time.Compare)
 }
 
 // readCharts reads the charts of one request at a time. However many people look at charts, Prometheus then has time for its rules.
@@ -177,7 +221,7 @@ func (p chartsPage) Step() string { return display.Duration(p.Period.Step()) }
 
 // Begin labels the left end of the time axis.
 func (p chartsPage) Begin() template.HTML {
-	if p.Period.Live && p.Ranges == nil {
+	if p.Period.Live && p.Period.To.Sub(p.Period.From) <= time.Hour {
 		return moment(p.Period.From, "minute", "15:04")
 	}
 	return moment(p.Period.From, "day", "2 Jan, 15:04")

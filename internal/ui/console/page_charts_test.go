@@ -74,14 +74,14 @@ func TestCharts(t *testing.T) {
 	b := newBrowser(t)
 	b.usePrometheus(falling(`"><script>alert(1)</script>`))
 	const vm = "/vms/hv-cl1/SQL01"
-	b.shows(vm, 200, `data-charts="`+vm+`/charts?range=24h"`, `<a href="/nodes/hv-cl1/HV1">HV1</a>`)
+	b.shows(vm, 200, `data-charts="`+vm+`/charts"`, `<a href="/nodes/hv-cl1/HV1">HV1</a>`)
 	b.shows(vm+"?range=30d", 200, `data-charts="`+vm+`/charts?range=30d"`)
 	b.shows("/incidents/one", 200, `data-charts="`+vm+`/charts?around=2026-11-23T08:00:00Z"`)
 	b.shows(vm+"/charts?range=7d", 200, "Last 7 days", "Login time", "Cache hit ratio", "Oldest log backup", "A point covers 42 min",
 		"Full in about 20 days, at the rate of the last 7 days", "&lt;script&gt;alert", "!<script>alert", "!ZgotmplZ", "!Charts are missing")
 	b.shows(vm+"/charts?around=2020-11-23T08:00:00Z", 200, "The hour around", "23 Nov, 07:30", "08:30", "!Full in", "!Uptime", "!data-again")
 	b.shows("/nodes/HV-CL1/hv1/charts", 200, "Charts of HV1", "WMI response time", "!Login time")
-	b.shows(vm+"/charts?range=1y", 400, "use 24h, 7d or 30d")
+	b.shows(vm+"/charts?range=1y", 400, "use 1h, 24h, 7d or 30d")
 	b.shows(vm+"/charts?around=noon", 400, "is not valid; use one such as")
 	b.shows("/vms/hv-cl1/SQL09/charts", 404, "not in the inventory")
 	b.shows("/nodes/hv-cl1/HV9/charts", 404, "not in the inventory")
@@ -93,11 +93,11 @@ func TestMissingChartsSayWhy(t *testing.T) {
 	const path = "/vms/hv-cl1/SQL01/charts"
 	b.shows(path, 200, "Set receiver.prometheus in hypervigil.yml")
 	b.usePrometheus(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) })
-	b.shows(path, 200, "Hypervigil cannot read from Prometheus", "401 Unauthorized", "!has no data")
+	b.shows(path, 200, "Hypervigil cannot read from Prometheus", "401 Unauthorized", "!No data for this")
 	b.usePrometheus(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>") })
 	b.shows(path, 200, "does not answer as expected")
 	b.usePrometheus(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"data": {"result": []}}`) })
-	b.shows(path, 200, "Prometheus has no data for this time", "!Charts are missing")
+	b.shows(path, 200, "No data for this time", "!Charts are missing")
 }
 
 // TestOnlyChartsWaitForPrometheus: while it hangs, all other pages answer, and it gets no second query.
