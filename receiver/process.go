@@ -15,7 +15,7 @@ func (r *Receiver) process() overview.Process {
 	for _, name := range slices.Sorted(maps.Keys(g.config.Credentials)) {
 		if h := g.Clients().Lockout(name).Hold(); len(h.Peers) > 0 {
 			p.Rejected = append(p.Rejected, overview.RejectedAccount{
-				Credential: name, By: h.Peers, NextTry: h.Until.UTC(), RetryFrom: h.RetryFrom.UTC(),
+				Credential: name, By: h.Peers, NextTry: h.Until.UTC(), RetryFrom: h.RetryFrom.UTC(), Starting: h.Starting,
 			})
 		}
 	}

@@ -1,10 +1,14 @@
 package overview
 
 import (
+	"slices"
+	"time"
+
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
+	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 )
 
 // Advice is what an operator can do about an incident without a plan to approve.
@@ -28,17 +32,19 @@ func Advise(i *incident.Incident) Advice {
 	case !stopped:
 		return Advice{Commands: i.Plan}
 	case guard.Any(i.Verdicts, guard.WrongPlan):
-		return Advice{Hint: Hint(v)}
+		return Advice{Hint: Hint(i, v)}
 	}
-	return Advice{Hint: Hint(v), Commands: i.Plan}
+	return Advice{Hint: Hint(i, v), Commands: i.Plan}
 }
 
 // PlanOutOfReach reports whether the plan runs in a machine that takes no connection any more. When that machine is back, a process ID
-// of the plan may be that of another program.
+// of the plan may be that of another program. So the plan stays out of reach if its process is gone.
 func PlanOutOfReach(i *incident.Incident) bool {
-	inGuest := i.Rung < len(i.Ladder) && i.Ladder[i.Rung].Kind() == config.OnService
-	if !inGuest || len(i.Plan) == 0 || len(i.Snapshots) == 0 {
+	if !runsInGuest(i) || len(i.Plan) == 0 || len(i.Snapshots) == 0 {
 		return false
+	}
+	if processGone(i) {
+		return true
 	}
 	snap := i.Snapshots[len(i.Snapshots)-1]
 	login := snap.Login.Value.Reason
@@ -46,11 +52,38 @@ func PlanOutOfReach(i *incident.Incident) bool {
 	return !windowsAnswers && (login == dial.TCPTimeout || login == dial.Unreachable)
 }
 
-// Hint is what changes the result of a safety check; empty if that only takes time.
-func Hint(v guard.Verdict) guard.Hint {
-	h := v.Todo()
-	h.Text = Upper(h.Text)
-	return h
+// processGone reports whether the offered plan ends a process that its service no longer has. The incident must have a snapshot.
+func processGone(i *incident.Incident) bool {
+	service := i.Snapshots[len(i.Snapshots)-1].Service
+	if i.Offer == nil || !service.Known() {
+		return false
+	}
+	return slices.ContainsFunc(i.Offer.Commands, func(c remedy.Command) bool { return c.PID != 0 && c.PID != service.Value.ProcessID })
+}
+
+// whyOutOfReach says why an offered plan is no longer shown.
+func whyOutOfReach(i *incident.Incident) string {
+	if processGone(i) {
+		return "The process that hung has ended, so the proposed plan cannot run."
+	}
+	return i.VM.Name + " itself has stopped answering, so the proposed plan cannot run."
+}
+
+// runsInGuest reports whether the next action needs a Windows that answers.
+func runsInGuest(i *incident.Incident) bool {
+	return i.Rung < len(i.Ladder) && i.Ladder[i.Rung].Kind() == config.OnService
+}
+
+// lostItsMachine is PlanOutOfReach with what the hosts have reported since. An incident that waits for an operator is seldom read.
+func lostItsMachine(s *incident.State, i *incident.Incident, now time.Time) bool {
+	if i.Closed() || len(i.Plan) == 0 || len(i.Snapshots) == 0 {
+		return false
+	}
+	if PlanOutOfReach(i) || hostFailure(s, i.VM, now).State == Down {
+		return true
+	}
+	lastRead := i.Snapshots[len(i.Snapshots)-1].Started
+	return runsInGuest(i) && infrastructureFailure(s, i.VM, lastRead) != ""
 }
 
 // needsNoAdvice reports whether the incident is over, has a plan to approve, or is already being dealt with.
@@ -80,12 +113,20 @@ type Todo struct {
 // TodoOf says what an operator should do about an incident. cause is the result of One.
 func TodoOf(s *incident.State, i *incident.Incident, cause Cause) Todo {
 	advice := Advise(i)
+	if cause.PlanOutOfReach {
+		advice = Advice{}
+	}
 	todo := Todo{Commands: advice.Commands}
 	wantsHint := cause.NeedsOperator || cause.State == Stopped
 	switch {
 	case wantsHint && advice.Hint.Text != "":
 		todo.Unblock = advice.Hint
 		todo.Verdict, _ = Decisive(i)
+	case cause.NeedsOperator && cause.PlanOutOfReach:
+		todo.FindCause.Text = "Hypervigil keeps watching. If " + What(s, i) + " does not come back, check " + i.VM.Name + " and act by hand."
+	case cause.NeedsOperator && cause.State == Acting:
+		todo.FindCause.Text = "The outage lasts longer than usual, but the recovery is in progress. " +
+			"Take this incident over before you act yourself."
 	case cause.NeedsOperator && !i.Closed():
 		todo.FindCause.Text = "Find the cause, and fix it. Hypervigil keeps watching and closes the incident when " +
 			What(s, i) + " is healthy."

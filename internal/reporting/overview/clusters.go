@@ -29,6 +29,7 @@ type clusterBuilder struct {
 	pauses                 []Pause
 	open                   map[evidence.VM][]fault // the most urgent first
 	vms, servers, services Count
+	foldedAgents           int
 }
 
 // clusters describes all clusters, the worst first.
@@ -294,6 +295,7 @@ func (c *clusterBuilder) vm(id evidence.VM, inventoried *config.VirtualMachine) 
 		c.services.add(v.State)
 		out.add(v)
 	}
+	c.foldedAgents += out.foldAgents(inventoried)
 	out.noteCopies(c.s.FreshCopies(id, c.now).Running())
 	return out
 }

@@ -34,9 +34,13 @@ func describe(s *incident.State, key causeKey, group []fault, now time.Time) Cau
 		OnlyReports:    onlyReports(first.Incident),
 		Next:           Next(first.Incident, now),
 		Back:           first.HealthyAt.UTC(),
+		PlanOutOfReach: first.planOutOfReach,
 		overtaken:      first.overtaken,
 		lostMeanwhile:  first.lostMeanwhile,
 		titleSaysState: first.state == Stopped && stoppedOnPurpose(first.Incident),
+	}
+	if c.PlanOutOfReach && first.Offer != nil {
+		c.Text = whyOutOfReach(first.Incident)
 	}
 	c.AcknowledgedBy, c.Note = acknowledged(first.Incident)
 	vms := map[evidence.VM]bool{}

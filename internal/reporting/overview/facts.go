@@ -31,6 +31,8 @@ func (o *Overview) recoveryByMode() Part {
 			text += fmt.Sprintf(", on hold for %d", vms[OnHold])
 		}
 		return Part{State: Degraded, Text: text}
+	case vms[OnHold] > 0 && o.Hypervigil.Starting:
+		return Part{State: Waiting, Text: "Waits after the start"}
 	case vms[OnHold] > 0:
 		return Part{State: Paused, Text: fmt.Sprintf("On hold for %d of %d %ss", vms[OnHold], total, o.Terms().VM)}
 	case acting > 0 && acting == total:
@@ -48,6 +50,10 @@ func (o *Overview) QuorumFact() Part {
 	clusters := o.failoverClusters()
 	if len(clusters) == 0 {
 		return Part{}
+	}
+	anyKnown := slices.ContainsFunc(clusters, func(c Cluster) bool { return c.State != Unknown || c.VotesNeeded > 0 })
+	if !anyKnown {
+		return Part{State: Unknown, Text: "Unknown"}
 	}
 	var withQuorum, withoutWitness int
 	for _, c := range clusters {

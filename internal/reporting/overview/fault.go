@@ -21,7 +21,8 @@ type fault struct {
 	nodeDead      bool
 	lostMeanwhile string // see the function
 	// overtaken is set for a fault that was over and only watched, when the VM lost its node or its cluster the quorum.
-	overtaken bool
+	overtaken      bool
+	planOutOfReach bool // as in Cause
 }
 
 // faults lists the open incidents, and the closed ones whose failed action still keeps recovery off.
@@ -154,6 +155,9 @@ func (c *Cause) NoAction() string {
 // willAsk reports whether the action needs an approval that was not given yet.
 func willAsk(i *incident.Incident) bool {
 	if i.Closed() || i.Offer != nil || i.ApprovedBy() != "" {
+		return false
+	}
+	if i.Phase == incident.Verifying { // it works again, and the verdicts are from before that
 		return false
 	}
 	return guard.Any(i.Verdicts, guard.Unapproved) && !guard.Any(i.Verdicts, guard.NotApprovable)

@@ -34,10 +34,12 @@ func headline(o *Overview) Headline {
 		return *conflict
 	case downCluster >= 0:
 		return clusterDownHeadline(o.Clusters[downCluster], unreported)
-	case own.State == NotReady:
+	case own.State == NotReady && !own.Starting:
 		return o.notReadyHeadline()
 	case widePause >= 0:
 		return o.pauseHeadline(o.Pauses[widePause])
+	case own.Starting && o.onlyUnknown(unreported):
+		return o.startingHeadline()
 	case unreported != nil && (len(o.Causes) == 0 || o.Causes[0].yieldsTo(unreported)):
 		return *unreported
 	case len(o.Causes) > 0:
@@ -76,8 +78,8 @@ func (o *Overview) operatorHeadline(needing int, unreported *Headline) Headline 
 	h.NeedsOperator = true
 	if needing > 1 {
 		h.Title = fmt.Sprintf("%d faults need you", needing)
-		h.Text = first.Title + ". " + o.others()
-		h.Repeats = Repeats{TextBesideCause: o.others()}
+		h.Repeats = Repeats{TextBesideCause: h.Text}
+		h.Text = first.Title + ". " + h.Text
 	}
 	if unreported != nil && unreported.NeedsOperator { // a fault without an incident may be the worse one
 		besides := unreported.Title + ". " + unreported.Text
@@ -100,6 +102,23 @@ func clusterDownHeadline(c Cluster, unreported *Headline) Headline {
 		h.Text += " " + unreported.Title + "."
 	}
 	return h
+}
+
+// onlyUnknown reports whether the state of something is unknown, and no SQL Server or service is known to have a fault.
+func (o *Overview) onlyUnknown(unreported *Headline) bool {
+	if len(o.Causes) > 0 {
+		return false
+	}
+	if unreported != nil {
+		return unreported.State == Unknown
+	}
+	return slices.ContainsFunc(o.Clusters, func(c Cluster) bool { return c.State == Unknown })
+}
+
+// startingHeadline stands until the first answers have arrived.
+func (o *Overview) startingHeadline() Headline {
+	text := o.Hypervigil.Text + " It is reading " + display.Plural(o.VMs.Total, o.Terms().VM) + "."
+	return Headline{State: NotReady, Title: "Hypervigil is starting", Text: text, Repeats: Repeats{State: true, Hypervigil: true}}
 }
 
 func (o *Overview) notReadyHeadline() Headline {
@@ -155,6 +174,11 @@ func (o *Overview) faultlessHeadline() Headline {
 		return Headline{
 			State: Unknown, Title: healthy + ", but no alerts arrive", Text: o.Hypervigil.Text + ".", Repeats: Repeats{Hypervigil: true},
 		}
+	}
+	if o.Hypervigil.Starting {
+		h := needsNoAction(Healthy, healthy, o.Hypervigil.Text)
+		h.Repeats.Hypervigil = true
+		return h
 	}
 	return needsNoAction(Healthy, healthy, o.whereTheyRun())
 }
@@ -230,7 +254,7 @@ func (o *Overview) HowManyHealthy() string {
 	switch {
 	case servers.Total+services.Total == 0:
 		return "No SQL Server or service is configured"
-	case services.Total == 0:
+	case !o.ListsServices():
 		return servers.healthy("SQL Server")
 	case servers.Total == 0:
 		return services.healthy("service")
@@ -262,6 +286,9 @@ func (c Count) healthy(of string) string {
 
 // others says how many SQL Servers and services are healthy, for the end of a headline about a fault.
 func (o *Overview) others() string {
+	if !o.ListsServices() {
+		return o.SQLServers.others("SQL Server")
+	}
 	return strings.TrimSpace(o.SQLServers.others("SQL Server") + " " + o.Services.others("service"))
 }
 

@@ -26,6 +26,8 @@ type Health struct {
 	Advice string `json:"advice,omitempty"`
 	// rereading is set while the state is unknown only because Hypervigil was interrupted.
 	rereading bool
+	// seeksDomain is set while a SQL Server that has just started cannot verify the account.
+	seeksDomain bool
 }
 
 const (
@@ -106,6 +108,7 @@ func healthWithoutAnswer(s *incident.State, id evidence.VM, a incident.Answer, n
 		h.Barred = incident.Bars(a.Login.Failure)
 	case a.Login.Value.AccountUnverified():
 		h.Text = "unknown" + since + ": it has started, and does not accept Hypervigil's account yet"
+		h.seeksDomain = true
 	case a.Login.Value.Up:
 		h.Text = "not read" + since
 	case a.Login.Value.Reason == dial.TCPTimeout, a.Login.Value.Reason == dial.Unreachable: // the network may be the cause
@@ -293,6 +296,9 @@ func (u unreportedFault) needsOperator(own Hypervigil, now time.Time) bool {
 	if u.rereading {
 		return false
 	}
+	if u.seeksDomain {
+		return now.Sub(u.Since) >= rulesWait
+	}
 	if u.Barred || now.Sub(u.Since) >= alertLate {
 		return true
 	}
@@ -321,6 +327,8 @@ func (u unreportedFault) whyWait(own Hypervigil) string {
 	switch {
 	case u.rereading:
 		return rereading
+	case u.seeksDomain:
+		return "No action needed yet: Hypervigil tries again."
 	case u.Advice != "":
 		return "Unless this ends by itself, you have to act. " + u.Advice
 	case own.State == NotReady:

@@ -29,6 +29,11 @@ func hypervigil(s *incident.State, now time.Time) Hypervigil {
 	if !broken {
 		h = readyToAct(s, starting, unverified, now)
 	}
+	if h.State == Healthy && s.Config.LacksPeople() {
+		h.State = Degraded
+		h.Text = "Ready, but nobody is notified"
+	}
+	h.Unnotified = s.Config.Unnotified()
 	h.LastAlert = s.LastWatchdog
 	h.countRecovery(s, now)
 	h.Missing = append(starting, unverified...)
@@ -76,12 +81,14 @@ func readyToAct(s *incident.State, starting, unverified []string, now time.Time)
 			NeedsOperator: len(starting) == 0, // the first alert may take a minute after a start
 			Text:          "No alerts arrive from Alertmanager. Until they do, Hypervigil watches but sends no commands.",
 		}
+	case len(starting) > 0 && justStarted(s, now):
+		return Hypervigil{State: NotReady, Starting: true, Text: "Hypervigil has just started, and sends no commands yet."}
 	case len(starting) > 0:
 		what := "machines"
 		if SiteTerms(s.Config).HasCluster {
 			what = "clusters"
 		}
-		return Hypervigil{State: NotReady, Text: "Hypervigil has just started and still reads the " + what + ". It sends no commands yet."}
+		return Hypervigil{State: NotReady, Text: "Hypervigil still reads the " + what + ". It sends no commands yet."}
 	case len(storms) > 0:
 		text := "Many VMs in " + strings.Join(storms, ", ") + " failed at once, or Hypervigil could not reach them. " +
 			"It starts no action there by itself until 5 min after this has ended."
@@ -95,6 +102,20 @@ func readyToAct(s *incident.State, starting, unverified []string, now time.Time)
 		return Hypervigil{State: Unknown, Text: "No alert has arrived since " + display.Clock(s.LastWatchdog, now)}
 	}
 	return Hypervigil{State: Healthy, Text: "Ready, alerts arriving"}
+}
+
+// justStarted reports whether the time that a start may take is still running. A jump of the clock counts as a start.
+func justStarted(s *incident.State, now time.Time) bool {
+	age := min(now.Sub(s.Started), now.Sub(s.Jumps.Last))
+	return age < max(s.Config.Receiver.HoldOff, alertLate)
+}
+
+// Word is the state as people read it.
+func (h Hypervigil) Word() string {
+	if h.Starting {
+		return "starting"
+	}
+	return Word(h.State)
 }
 
 // clustersWithStormBrake lists the clusters in which the storm brake (G17) is engaged.

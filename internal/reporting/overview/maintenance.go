@@ -127,6 +127,10 @@ func coveringMaintenance(s *incident.State, i *incident.Incident, now time.Time)
 func faultOf(s *incident.State, i *incident.Incident, state State, needsOperator bool, now time.Time) fault {
 	_, maintained := coveringMaintenance(s, i, now)
 	f := fault{Incident: i, state: state, needsOperator: needsOperator && !maintained}
+	f.planOutOfReach = lostItsMachine(s, i, now)
+	if f.planOutOfReach && state == NeedsApproval {
+		f.state = Blocked
+	}
 	f.nodeDead = nodeDead(s, i)
 	f.lostMeanwhile = lostMeanwhile(s, i, now)
 	f.overtaken = f.lostMeanwhile != "" && !f.needsOperator && !i.HealthyAt.IsZero()

@@ -100,11 +100,22 @@ func tooLong(v guard.Verdict, left time.Duration) bool {
 // A stop on purpose and a guest that restarts are never overdue.
 func overdue(i *incident.Incident, now time.Time) bool {
 	c, _ := guard.ClassOf(i.Fault)
-	longerThanUsual := !i.Alert.StartsAt.IsZero() && c.Usual > 0 && now.Sub(i.Alert.StartsAt) > c.Usual
+	longerThanUsual := !i.Alert.StartsAt.IsZero() && c.Usual > 0 && now.Sub(turnBegan(i)) > c.Usual
 	if !longerThanUsual || i.Deliberate || guard.Any(i.Verdicts, guard.GuestRestarts) {
 		return false
 	}
 	return !acceptsLogins(i) || onlyAlerted(i)
+}
+
+// turnBegan is since when the recovery has been up to Hypervigil. The time in which a plan waited for its approval does not count.
+func turnBegan(i *incident.Incident) time.Time {
+	began := i.Alert.StartsAt
+	for _, a := range i.Approvals {
+		if a.Refused == "" && a.Void == "" && a.At.After(began) {
+			began = a.At
+		}
+	}
+	return began
 }
 
 // onlyAlerted reports whether a service has an active alert, but has always worked for Hypervigil. Another exporter may see more.

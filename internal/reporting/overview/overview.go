@@ -86,6 +86,8 @@ type Overview struct {
 	Clusters   []Cluster `json:"clusters"` // the worst first
 	// Alerts are the firing alerts; nil until they were read for the first time.
 	Alerts *Alerts `json:"alerts,omitempty"`
+	// foldedAgents counts the Services that have no row.
+	foldedAgents int
 }
 
 // Count is how many there are in each state.
@@ -156,6 +158,8 @@ type Cause struct {
 	Next        Turn `json:"next"`
 	// Maintenance is the ID of the one that covers all of Affected.
 	Maintenance string `json:"maintenance,omitempty"`
+	// PlanOutOfReach is set if the machine or the process of the plan is gone. The plan must not be shown then.
+	PlanOutOfReach bool `json:"plan_out_of_reach,omitempty"`
 
 	// titleSaysState is set if the title ends with the word for the state.
 	titleSaysState bool
@@ -184,6 +188,10 @@ type Hypervigil struct {
 	Text  string `json:"text"`
 	// NeedsOperator is true if it does not become ready by itself.
 	NeedsOperator bool `json:"needs_operator"`
+	// Starting is true during the usual wait after a start. The state is NotReady then, but nothing is wrong.
+	Starting bool `json:"starting,omitempty"`
+	// Unnotified says what hypervigil.yml lacks before somebody is notified.
+	Unnotified []string `json:"unnotified,omitempty"`
 	// UnwrittenSince is since when the ledger cannot be written. Nothing is decided in this time.
 	UnwrittenSince time.Time `json:"ledger_unwritten_since,omitzero"`
 	// LedgerLost is true from the loss of the ledger until an operator allows recovery again.
@@ -353,6 +361,7 @@ func Of(s *incident.State, now time.Time) Overview {
 	o.VMs = c.vms
 	o.SQLServers = c.servers
 	o.Services = c.services
+	o.foldedAgents = c.foldedAgents
 	o.markUnreliable(nil)
 	o.Maintenances = running(s, now)
 	o.Headline = maintainedHeadline(s, &o)

@@ -30,7 +30,12 @@ type RejectedAccount struct {
 	NextTry time.Time `json:"next_try"`
 	// RetryFrom is from when an approver can ask for one try before that; zero if that is possible now.
 	RetryFrom time.Time `json:"retry_from,omitzero"`
+	// Starting is set if each of By rejected the password only while it was starting. The account is probably in order.
+	Starting bool `json:"starting,omitempty"`
 }
+
+// OffersRetry reports whether an operator should be offered one try now.
+func (r RejectedAccount) OffersRetry() bool { return r.RetryFrom.IsZero() && !r.Starting }
 
 // Title says who has rejected the account.
 func (r RejectedAccount) Title() string {
@@ -39,6 +44,9 @@ func (r RejectedAccount) Title() string {
 	if more := len(r.By) - listed; more > 0 {
 		by += fmt.Sprintf(" and %d more", more)
 	}
+	if r.Starting {
+		return "Hypervigil waits before it logs in to " + by + " again"
+	}
 	return "Credential " + r.Credential + " was rejected by " + by
 }
 
@@ -46,6 +54,9 @@ func (r RejectedAccount) Title() string {
 func (r RejectedAccount) Text(now time.Time) string {
 	text := "The next try is at " + display.Clock(r.NextTry, now) + ", or as soon as the password changes."
 	switch {
+	case r.Starting:
+		return "Logins often fail just after a start, until Windows has reached its domain. The next try is at " +
+			display.Clock(r.NextTry, now) + "."
 	case !r.NextTry.After(now):
 		return "Hypervigil tries it with the next login."
 	case r.RetryFrom.IsZero():

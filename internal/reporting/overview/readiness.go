@@ -42,7 +42,7 @@ func (s Summary) Readiness(state *incident.State, id evidence.VM) Readiness {
 	}
 	rungs := slices.Clone(state.ReadinessOf(vm).Rungs)
 	if len(rungs) == 0 {
-		return Readiness{Unchecked: "Not checked yet. The first check runs about a minute after Hypervigil has started."}
+		return Readiness{Unchecked: "Not checked yet. The first check runs in the first minutes after Hypervigil has started."}
 	}
 	slices.SortStableFunc(rungs, func(a, b incident.RungReadiness) int { return OftenFirst(a.Fault, b.Fault) })
 	var all Readiness

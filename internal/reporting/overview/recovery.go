@@ -19,6 +19,8 @@ type Obstacle struct {
 	First    string    `json:"first"` // the name of one of them
 	Text     string    `json:"text"`
 	Until    time.Time `json:"until,omitzero"` // if that is known
+	// OwnLimit is set for a wait after earlier actions, which ends by itself.
+	OwnLimit bool `json:"own_limit,omitempty"`
 }
 
 // Describe returns the reason with the VMs that it applies to.
@@ -56,7 +58,8 @@ func (o *obstacles) entry(name string, v guard.Verdict, now time.Time) *Obstacle
 	}
 	if _, known := o.index[key]; !known {
 		o.index[key] = len(o.list)
-		o.list = append(o.list, Obstacle{First: name, Text: v.Detail, Until: v.Until.UTC()})
+		ownLimit := v.Outcome == guard.Hold && v.Means(guard.OwnLimit) && !v.Until.IsZero()
+		o.list = append(o.list, Obstacle{First: name, Text: v.Detail, Until: v.Until.UTC(), OwnLimit: ownLimit})
 	}
 	return &o.list[o.index[key]]
 }
@@ -140,3 +143,11 @@ func (o *obstacles) addServices(s *incident.State, id evidence.VM, services []*c
 
 // Obstacles are those of the VMs, and then those of other services.
 func (h Hypervigil) Obstacles() []Obstacle { return slices.Concat(h.Blocked, h.BlockedServices) }
+
+// LimitNote explains the obstacles that are Hypervigil's own limits; empty if there are none.
+func (h Hypervigil) LimitNote() string {
+	if !slices.ContainsFunc(h.Obstacles(), func(o Obstacle) bool { return o.OwnLimit }) {
+		return ""
+	}
+	return "Hypervigil waits on purpose after its actions, so that a mistake cannot spread. It still reports faults, and you can act by hand."
+}

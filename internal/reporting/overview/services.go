@@ -23,6 +23,8 @@ type Service struct {
 	Health Health `json:"health"`
 	// Latch is the incident whose failed action has switched off the automatic recovery of this service, and of nothing else.
 	Latch string `json:"latch,omitempty"`
+	// Folded is set for a SQL Server Agent that needs no row: it is healthy, or only shares the trouble of its SQL Server.
+	Folded bool `json:"folded,omitempty"`
 }
 
 // ServiceHealthOf is the health of a service. Only a recent answer proves that it works.
@@ -52,8 +54,7 @@ func (c *clusterBuilder) service(id evidence.VM, vm *config.VirtualMachine, name
 		if f.Instance == evidence.NoInstance {
 			return true
 		}
-		server := vm.SQLServer(f.Instance)
-		return server != nil && strings.EqualFold(server.AgentServiceName(), name)
+		return strings.EqualFold(InstanceOfAgent(vm, name), f.Instance)
 	}
 	ownFault, failed := firstFault(open, func(f fault) bool { return own(f) && active(f) })
 	outerFault, stoppedByOuter := firstFault(open, func(f fault) bool { return stopsService(f) && active(f) })

@@ -135,7 +135,7 @@ func TestWhoseTransactionIsInterrupted(t *testing.T) {
 	work := evidence.Work{Oldest: 10 * time.Minute, By: evidence.Client{Login: `CORP\grace`, Host: "<b>PC1</b>", Program: "Excel\n2016"}}
 	s.VMs = s.VMs.With(i.VM, incident.VM{VMStats: evidence.VMStats{Work: map[string]evidence.Reading[evidence.Work]{i.Instance: {At: opened, Value: work}}}})
 	b.state.Store(&s)
-	if page := b.send("GET", "/incidents/one", nil).Body.String(); !strings.Contains(page, "may need 10 min more") || strings.Contains(page, "grace") {
+	if page := b.send("GET", "/incidents/one", nil).Body.String(); !strings.Contains(page, "may need 10\u00a0min more") || strings.Contains(page, "grace") {
 		t.Errorf("somebody who is not signed in sees who is connected, or not how long the rollback takes:\n%s", page)
 	}
 	b.signIn()

@@ -107,6 +107,9 @@ func (c *console) incidentPage(w http.ResponseWriter, r *http.Request) {
 	p.Facts = facts(&i, cause, now)
 	p.Dashboard = c.dashboard(i.VM)
 	p.Charts = chartsAround(i.VM, i.OpenedAt)
+	if cause.PlanOutOfReach {
+		p.Offer = nil
+	}
 	p.describePlan(s, now)
 	p.listTodo(s, cause)
 	p.listSteps(s, now)
@@ -128,7 +131,7 @@ func (p *incidentPage) listChecks(s *incident.State, cause overview.Cause, now t
 	p.Skipped = checks.Skipped
 	for _, v := range checks.Failed {
 		var checkAdvice advice
-		if hint := overview.Hint(v); !p.showsHint(hint) {
+		if hint := overview.Hint(&p.Incident, v); !p.showsHint(hint) && !cause.PlanOutOfReach {
 			checkAdvice = advice{Hint: hint, Buttons: p.buttonsFor(s, &p.Incident, v)}
 		}
 		// The end of a wait is not shown if the detail names it already, or if it is over.

@@ -28,7 +28,6 @@ type overviewPage struct {
 	MoreOpen, MoreEnded int     // incidents that are not shown
 	Leader              *Leader // nil if there is only one receiver
 	Firing              *alertList
-	Unnotified          []string                // warnings that the configuration notifies nobody
 	ChannelFaults       []overview.ChannelFault // those that the headline does not explain
 
 	// The facts about all clusters, each with its class.
@@ -61,7 +60,6 @@ func (c *console) overview(w http.ResponseWriter, r *http.Request) {
 		p.Scopes = append(p.Scopes, cl.Name)
 	}
 	p.Leader = c.leaderIfShared(r)
-	p.Unnotified = c.State().Config.Unnotified()
 	// Each alert is shown in the first place that fits: in the headline, in a card, or in the list. So the cards are chosen first.
 	p.chooseCards()
 	alerts := p.moveAlertToHeadline(o.Alerts)
@@ -102,7 +100,7 @@ func (p *overviewPage) chooseCards() {
 func (p *overviewPage) dropRepetitions() {
 	repeats := p.Headline.Repeats
 	if repeats.Hypervigil {
-		p.Hypervigil.Text = overview.Upper(overview.Word(p.Hypervigil.State))
+		p.Hypervigil.Text = overview.Upper(p.Hypervigil.Word())
 	}
 	if len(p.Open) == 0 || p.Headline.Incident != p.Open[0].Incident {
 		return

@@ -141,6 +141,9 @@ type worst struct {
 // Worst returns the least available SQL Servers and services, for a first page that has no room for all strips. Book must not be nil.
 func (p past) Worst(clusters []overview.Cluster) (w worst) {
 	add := func(a *availability) {
+		if p.onlyFollowedItsServer(a.Subject) {
+			return
+		}
 		w.Total++
 		if a.Down > 0 {
 			w.List = append(w.List, a)
@@ -190,9 +193,12 @@ func (c *console) vmPast(p past, cluster string, vm *config.VirtualMachine) (v v
 	}
 	var rows []outageRow
 	for _, s := range history.SubjectsOf(cluster, vm) {
+		if p.onlyFollowedItsServer(s) {
+			continue
+		}
 		v.Subjects = append(v.Subjects, p.of(s))
 		v.More += p.Book.Omitted(s, p.From, p.now)
-		for _, o := range p.Book.Outages(s, p.From, p.now) {
+		for _, o := range p.ownOutages(s) {
 			rows = append(rows, c.outageRowOf(p, s, o, evidence.VM{Cluster: cluster, Name: vm.Name}))
 		}
 	}

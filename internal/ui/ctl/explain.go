@@ -267,7 +267,7 @@ func (p *printer) otherReasons(i incidentView) {
 		title += " (checked at " + display.Clock(i.Snapshots[n-1].Started, time.Now()) + ")"
 	}
 	p.heading(title)
-	p.verdictsAfter(decisive, reasons)
+	p.verdictsAfter(&i.Incident, decisive, reasons)
 }
 
 // stillBlockedBy reports whether the result of a safety check is a reason why Hypervigil does not act now.
@@ -278,7 +278,7 @@ func (i *incidentView) stillBlockedBy(v guard.Verdict) bool {
 }
 
 // verdictsAfter writes the verdicts that follow the decisive one. It repeats no hint, and writes the command that overrides them once.
-func (p *printer) verdictsAfter(decisive guard.Verdict, verdicts []guard.Verdict) {
+func (p *printer) verdictsAfter(i *incident.Incident, decisive guard.Verdict, verdicts []guard.Verdict) {
 	// No hint helps after a refusal, or while the cluster may still recover the VM.
 	hintsUseless := decisive.Outcome == guard.Refuse || decisive.Means(guard.ClusterFirst)
 	hintWritten := map[string]bool{decisive.Unblock: true}
@@ -295,7 +295,7 @@ func (p *printer) verdictsAfter(decisive guard.Verdict, verdicts []guard.Verdict
 			v.Unblock = ""
 		}
 		hintWritten[v.Unblock] = true
-		p.verdict(v)
+		p.verdict(v, overview.Hint(i, v))
 	}
 	overrideWritten, _ := decisive.Override()
 	if override == "" || override == overrideWritten {
@@ -315,9 +315,9 @@ func (i *incidentView) results() []guard.Verdict {
 }
 
 // verdict writes the reason of a safety check, and what changes it.
-func (p *printer) verdict(v guard.Verdict) {
+func (p *printer) verdict(v guard.Verdict, h guard.Hint) {
 	p.prose("  - ", sentence(v.Because()))
-	p.hint("    ", overview.Hint(v))
+	p.hint("    ", h)
 }
 
 // checks lists all safety checks. In brief output, it only counts those that passed, and says how to list them.
@@ -344,7 +344,7 @@ func (p *printer) checks(i incidentView, level detail) {
 		for _, v := range all {
 			name := strings.ToUpper(v.Name[:1]) + v.Name[1:]
 			p.prose("  - ", fmt.Sprintf("%s (%s): %s. %s", name, v.Guard, display.State(string(v.Outcome)), sentence(v.Detail)))
-			p.hint("    ", overview.Hint(v))
+			p.hint("    ", overview.Hint(&i.Incident, v))
 		}
 	}
 }

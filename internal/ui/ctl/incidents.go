@@ -215,7 +215,7 @@ func (i *incidentView) situation(cause overview.Cause) string {
 	if !textHasState && !titleHasState {
 		text = capital(cause.Word()) + ". " + text
 	}
-	if i.Offer != nil {
+	if i.Offer != nil && !cause.PlanOutOfReach {
 		for _, v := range i.results() {
 			if v.Outcome == guard.Propose {
 				text += " " + sentence(v.Because())

@@ -94,7 +94,7 @@ func pluginStatusOf(o overview.Overview) pluginStatus {
 		return pluginCritical
 	}
 	calm := []overview.State{overview.Healthy, overview.Healed, overview.Done, overview.Stopped}
-	if o.AllHealthy() && slices.Contains(calm, o.Headline.State) {
+	if o.AllHealthy() && slices.Contains(calm, o.Headline.State) && !o.Hypervigil.Starting {
 		return pluginOK
 	}
 	return pluginWarning

@@ -63,7 +63,7 @@ func (p *printer) lastCheck(r readiness, closed []incidentView, now time.Time) {
 		return
 	}
 	if r.At.IsZero() {
-		p.prose("", "Hypervigil has not checked yet whether it could recover "+name+". It does that about a minute after its start, "+
+		p.prose("", "Hypervigil has not checked yet whether it could recover "+name+". It does that in its first minutes, "+
 			"and not during an incident.")
 		return
 	}
@@ -289,6 +289,6 @@ func (p *printer) blockingReasons(rungs []incident.RungReadiness) {
 		if r.Outcome == guard.Propose {
 			r.Unblock = "" // without an incident, there is nothing to approve yet
 		}
-		p.verdict(r.Verdict)
+		p.verdict(r.Verdict, overview.HintWithoutApproval(r.Verdict))
 	}
 }

@@ -78,7 +78,7 @@ func serveAsPrinted(t *testing.T, clone, line string) {
 	var ended error
 	over := make(chan struct{})
 	go func() { ended = serve.Wait(); close(over); stop() }()
-	const healthy = "All 5 SQL Servers and all 5 services are healthy"
+	const healthy = "All 5 SQL Servers are healthy"
 	var status string
 	for ctx.Err() == nil && !strings.Contains(status, healthy) {
 		time.Sleep(time.Second)

@@ -35,7 +35,7 @@ func (p *printer) rejectedAccounts(o overview.Overview) {
 	for _, a := range o.Hypervigil.Rejected {
 		p.line("")
 		p.prose("", dotted(a.Title())+" "+a.Text(o.At))
-		if a.RetryFrom.IsZero() {
+		if a.OffersRetry() {
 			p.line("  %s retry %s", program, display.Shell(a.Credential))
 		}
 	}

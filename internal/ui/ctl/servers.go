@@ -63,9 +63,15 @@ func serverEntries(vm overview.VM) (entries []entry, allHealthy bool) {
 	return entries, vm.State == overview.Healthy || onlyServiceFails
 }
 
-// services writes one line for each other service.
+// services writes one line for each other service. In brief, that leaves out the Agents that need no row.
 func (p *printer) services(o overview.Overview, shortIDs map[string]string, level detail) {
-	list := listing{kind: "service", entriesOf: serviceEntries, overview: o, shortIDs: shortIDs}
+	entriesOf := func(vm overview.VM) ([]entry, bool) {
+		if level == brief {
+			vm.Services = vm.ListedServices()
+		}
+		return serviceEntries(vm)
+	}
+	list := listing{kind: "service", entriesOf: entriesOf, overview: o, shortIDs: shortIDs}
 	list.withHealthy = level == full || o.Services.Total <= maxListed
 	list.write(p)
 }

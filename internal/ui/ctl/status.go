@@ -75,7 +75,7 @@ func writeStatus(w io.Writer, o overview.Overview, level detail) error {
 	p.maintenancesAndPauses(o)
 	p.changes(o.Changes, level)
 	p.line("")
-	p.ownState(o.Hypervigil, o.Terms())
+	p.ownState(o)
 	p.channels(o, level)
 	for _, c := range o.Clusters {
 		p.cluster(c, level)
@@ -119,17 +119,28 @@ func (p *printer) maintenancesAndPauses(o overview.Overview) {
 }
 
 // ownState writes whether Hypervigil itself works, and what keeps it from acting.
-func (p *printer) ownState(own overview.Hypervigil, terms overview.Terms) {
+func (p *printer) ownState(o overview.Overview) {
+	own := o.Hypervigil
 	text := sentence(own.Text)
+	inHeadline := o.Headline.Incident == "" && strings.Contains(o.Headline.Text, own.Text)
+	if inHeadline {
+		text = sentence(own.Word())
+	}
 	if !strings.HasPrefix(text, "Hypervigil") {
 		text = "Hypervigil: " + text
 	}
-	p.prose("", text+" "+describeRecovery(own.Recovery, terms))
+	p.prose("", text+" "+describeRecovery(own.Recovery, o.Terms()))
 	for _, what := range own.Missing {
 		p.prose("  - ", what)
 	}
 	for _, obstacle := range own.Obstacles() {
 		p.prose("  - ", sentence(obstacle.Describe()))
+	}
+	if own.LimitNote() != "" {
+		p.prose("  ", own.LimitNote())
+	}
+	for _, lack := range own.Unnotified {
+		p.prose("  - ", "In hypervigil.yml, "+lack+".")
 	}
 }
 

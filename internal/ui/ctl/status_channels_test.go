@@ -108,3 +108,13 @@ func pageText(t *testing.T, url string) string {
 	}
 	return string(body)
 }
+
+func TestStatusSaysOnceThatHypervigilHasJustStarted(t *testing.T) {
+	t.Parallel()
+	url := consoleWithChannel(t, nil, overview.Channel{Name: "Teams"})
+	var out strings.Builder
+	ctl.Run(t.Context(), []string{"status", "--receiver.url", url}, &out, &out)
+	if strings.Count(out.String(), "has just started") != 1 {
+		t.Errorf("want the start once:\n%s", &out)
+	}
+}
