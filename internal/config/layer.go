@@ -128,11 +128,17 @@ type layerField struct {
 	layer Layer
 }
 
-// runsOn checks the layer of an entry or a VM, and refuses the fields that need a higher one.
-func (v *validator) runsOn(path string, layer Layer, fields []layerField) {
-	if _, given := v.lines[join(path, "runs_on")]; given {
-		enum(v, join(path, "runs_on"), layer, Layers())
+// knownLayer checks the runs_on of an entry or a VM. If it is wrong, nothing says which other fields are needed.
+func (v *validator) knownLayer(path string, layer Layer) bool {
+	path = join(path, "runs_on")
+	if _, given := v.lines[path]; given {
+		enum(v, path, layer, Layers())
 	}
+	return !v.bad[path]
+}
+
+// runsOn refuses the fields that need a higher layer.
+func (v *validator) runsOn(path string, layer Layer, fields []layerField) {
 	for _, field := range fields {
 		if field.set && !layer.Has(field.layer) {
 			v.check(join(path, field.name), `not allowed with "runs_on: %s"; remove it, or use "runs_on: %s"`, layer, field.layer)
@@ -141,6 +147,9 @@ func (v *validator) runsOn(path string, layer Layer, fields []layerField) {
 }
 
 func (v *validator) clusterLayer(path string, c *Cluster) {
+	if !v.knownLayer(path, c.RunsOn) {
+		return
+	}
 	if c.Operator != "" && !c.RunsOn.Has(LayerHost) {
 		v.check(join(path, "operator"), `not allowed with "runs_on: %s", because it is the account for Hyper-V; use guest_operator`, c.RunsOn)
 	}
@@ -160,6 +169,9 @@ func (v *validator) clusterLayer(path string, c *Cluster) {
 }
 
 func (v *validator) vmLayer(path string, c *Cluster, vm *VirtualMachine) {
+	if !v.knownLayer(path, vm.RunsOn) {
+		return
+	}
 	v.runsOn(path, vm.RunsOn, []layerField{
 		{name: "group", set: vm.Group != "", layer: LayerCluster},
 		{name: "vm_name", set: vm.VMName != "", layer: LayerHost},

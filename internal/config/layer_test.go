@@ -109,3 +109,13 @@ func TestAConsentThatLayersShareIsAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestAWrongLayerIsTheOnlyProblem(t *testing.T) {
+	t.Parallel()
+	for _, wrong := range []string{"vmware", `""`, "[other]"} {
+		_, err := config.Parse("hypervigil.yml", []byte(strings.Replace(threeLayers, "runs_on: other\n", "runs_on: "+wrong+"\n", 1)))
+		if err == nil || !strings.Contains(err.Error(), "clusters[2].runs_on") || strings.Contains(err.Error(), "\n") {
+			t.Errorf("with runs_on: %s: error = %v, want only one about runs_on", wrong, err)
+		}
+	}
+}
