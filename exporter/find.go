@@ -121,10 +121,8 @@ func entries(clusters []*config.Cluster) []entry {
 
 // vmRows returns a row for a VM, and one for each of its SQL Servers.
 func vmRows(cluster string, vm *config.VirtualMachine) []entryRow {
-	row := landingRow{Name: vm.Name, Type: "VM"}
-	if !vm.RunsOn.Has(config.LayerHost) {
-		row.Type = "Machine"
-	}
+	noun := vm.RunsOn.Words().VM
+	row := landingRow{Name: vm.Name, Type: strings.ToUpper(noun[:1]) + noun[1:]}
 	if vm.Group != "" && vm.Group != vm.Name {
 		row.Type = "VM, role " + vm.GroupName()
 	}

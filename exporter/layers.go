@@ -13,7 +13,7 @@ import (
 // layersOf lists the layers for which the hosts of an entry are read. A cluster can have VMs on the local disks of its nodes.
 func layersOf(cl *config.Cluster) []config.Layer {
 	layers := []config.Layer{cmp.Or(cl.RunsOn, config.LayerCluster)}
-	if len(probe.VMsOn(cl, config.LayerHost)) > 0 {
+	if len(cl.VMsOn(config.LayerHost)) > 0 {
 		layers = append(layers, config.LayerHost)
 	}
 	return layers

@@ -43,11 +43,7 @@ type Identity struct {
 
 // Identity returns that of an entry.
 func (v *VirtualMachine) Identity() Identity {
-	identity := Identity{ID: v.ID, VMName: v.HyperVName(), Address: v.Guest.Address}
-	if v.RunsOn.Has(LayerCluster) {
-		identity.Group = v.GroupName()
-	}
-	return identity
+	return Identity{ID: v.ID, Group: v.GroupName(), VMName: v.HyperVName(), Address: v.Guest.Address}.On(v.RunsOn)
 }
 
 // FoundVM is a VM that hypervigil.yml lacks, or describes differently.

@@ -101,10 +101,7 @@ func (m merger) vms(found []FoundVM) {
 		}
 		entry := &VirtualMachine{
 			Name: f.Name, ID: f.Now.ID, RunsOn: m.listed.RunsOn, VMName: f.Was.VMName, Guest: Guest{Address: f.Was.Address},
-			Thresholds: DefaultThresholds(), Policy: ObservedPolicy, Found: true,
-		}
-		if entry.RunsOn.Has(LayerCluster) {
-			entry.Group = f.Was.Group
+			Group: f.Was.On(m.listed.RunsOn).Group, Thresholds: DefaultThresholds(), Policy: ObservedPolicy, Found: true,
 		}
 		m.follow(entry, f)
 	}

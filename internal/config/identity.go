@@ -91,10 +91,7 @@ func (c *Config) neverTouchWarnings() (list []string) {
 	for _, cl := range c.Clusters {
 		lacksIDs := slices.ContainsFunc(cl.VirtualMachines, func(vm *VirtualMachine) bool { return vm.ID == "" })
 		for _, entry := range c.UnmatchedNeverTouch(cl, cl.OtherVMs) {
-			advice := "if the VM was renamed, correct the entry; if it is not monitored, use its clustered role here and in other_vms"
-			if !cl.RunsOn.Has(LayerCluster) {
-				advice = "if the machine was renamed, correct the entry"
-			}
+			advice := cl.RunsOn.Words().unmatched
 			if lacksIDs && ValidID(strings.TrimPrefix(entry, cl.Name+"/")) {
 				advice = "discover --update adds the IDs of the VMs to the file"
 			}

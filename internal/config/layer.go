@@ -30,17 +30,60 @@ func (l Layer) Standalone() bool { return l == LayerHost }
 
 // HasStandaloneVMs reports whether the hosts of an entry can have watched VMs that no cluster knows.
 func (c *Cluster) HasStandaloneVMs() bool {
-	return c.RunsOn.Standalone() || slices.ContainsFunc(c.VirtualMachines, func(vm *VirtualMachine) bool { return vm.RunsOn.Standalone() })
+	return c.RunsOn.Standalone() || len(c.VMsOn(LayerHost)) > 0
 }
 
-func (l Layer) height() int {
-	switch l {
+func (l Layer) height() int { return ByLayer[int]{Windows: 0, Host: 1, Cluster: 2}.For(l) }
+
+// ByLayer is a table with one row for each layer.
+type ByLayer[T any] struct{ Cluster, Host, Windows T }
+
+// For returns the row of a layer.
+func (b ByLayer[T]) For(layer Layer) T {
+	switch layer {
 	case LayerWindows:
-		return 0
+		return b.Windows
 	case LayerHost:
-		return 1
+		return b.Host
 	}
-	return 2
+	return b.Cluster
+}
+
+// Words are what texts call the items of clusters, nodes and virtual_machines.
+type Words struct {
+	Cluster, Node, VM string
+	entry             string // replaces Cluster in a message about the file
+	unmatched         string // the advice for an entry of never_touch that matches nothing
+}
+
+var layerWords = ByLayer[Words]{
+	Cluster: Words{
+		Cluster: "cluster", Node: "node", VM: "VM", entry: "cluster",
+		unmatched: "if the VM was renamed, correct the entry; if it is not monitored, use its clustered role here and in other_vms",
+	},
+	Host:    Words{Cluster: "group", Node: "host", VM: "VM", entry: "entry", unmatched: "if the machine was renamed, correct the entry"},
+	Windows: Words{Cluster: "group", Node: "host", VM: "machine", entry: "entry", unmatched: "if the machine was renamed, correct the entry"},
+}
+
+// Words returns those of the layer.
+func (l Layer) Words() Words { return layerWords.For(l) }
+
+// VMsOn lists the VMs whose own layer is one of these.
+func (c *Cluster) VMsOn(layers ...Layer) (vms []*VirtualMachine) {
+	for _, vm := range c.VirtualMachines {
+		if slices.Contains(layers, cmp.Or(vm.RunsOn, LayerCluster)) {
+			vms = append(vms, vm)
+		}
+	}
+	return vms
+}
+
+// On returns the identity of a machine of a layer: only a clustered VM has a role.
+func (i Identity) On(layer Layer) Identity {
+	if !layer.Has(LayerCluster) {
+		i.Group = ""
+	}
+	return i
 }
 
 // FaultLayer is the layer without which a fault of this class is neither confirmed nor repaired.
@@ -193,9 +236,4 @@ func (c *Cluster) isHostItself(vm *VirtualMachine) bool {
 }
 
 // title names an entry in a message.
-func (c *Cluster) title() string {
-	if c.RunsOn.Has(LayerCluster) {
-		return "cluster " + c.Name
-	}
-	return "entry " + c.Name
-}
+func (c *Cluster) title() string { return c.RunsOn.Words().entry + " " + c.Name }

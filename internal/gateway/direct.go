@@ -33,7 +33,7 @@ func (d direct) activity(ctx context.Context) evidence.Reading[wmi.Activity] {
 				return wmi.Activity{}, err
 			}
 		}
-		all, err := d.machine.activities().read(h, ctx)
+		all, err := d.machine.hosting().activities.read(h, ctx)
 		return all.Of(id), err
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
-	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 )
 
@@ -56,19 +55,6 @@ func (q *snapshotQuery) readHosts(ctx context.Context, from hostAnswers) {
 	read(evidence.FieldMonitoring, func(ctx context.Context) { snap.Monitoring = from.monitoring(ctx) })
 	read(evidence.FieldStormCheck, func(ctx context.Context) { snap.StormCheck = from.stormCheck(ctx) })
 }
-
-// activities is the reading of what a host does with its VMs. Backups of shared volumes count only for a clustered VM.
-func (vc *vmClients) activities() topic[wmi.Activities] {
-	if vc.has(config.LayerCluster) {
-		return topic[wmi.Activities]{kept: func(h *hostSurvey) *shared[wmi.Activities] { return &h.activities }, read: (*wmi.Host).Activities}
-	}
-	return topic[wmi.Activities]{
-		kept: func(h *hostSurvey) *shared[wmi.Activities] { return &h.ownActivities }, read: (*wmi.Host).HyperVActivities,
-	}
-}
-
-// has reports whether the machine has a layer.
-func (vc *vmClients) has(layer config.Layer) bool { return vc.config.RunsOn.Has(layer) }
 
 // views reads each node's view of the VM's group, with the inventory's spelling of names.
 func (q *snapshotQuery) views(ctx context.Context, from hostAnswers) map[string]evidence.Reading[wmi.View] {

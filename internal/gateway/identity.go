@@ -32,10 +32,7 @@ func (g *gateway) VerifyIdentity(ctx context.Context, id evidence.VM) evidence.I
 	}
 	var guest wmi.GuestIdentity
 	var work sync.WaitGroup
-	readIDs := evidence.ByLayer[func(context.Context)]{Cluster: v.readVMIDs, Host: v.readStandaloneIDs}.For(machine.config.RunsOn)
-	if readIDs != nil {
-		work.Go(func() { readIDs(ctx) })
-	}
+	work.Go(func() { machine.hosting().readIDs(v, ctx) })
 	limit := answerTimeout
 	if machine.verifiedSlowly.Load() {
 		limit = slowAnswerTimeout

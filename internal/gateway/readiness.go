@@ -187,7 +187,7 @@ func byID[A, T any](r readiness, all evidence.Reading[A], pick func(all A, id st
 }
 
 func (r readiness) activity(ctx context.Context) evidence.Reading[wmi.Activity] {
-	about := r.machine.activities()
+	about := r.machine.hosting().activities
 	about.valid = r.hostState
 	all := surveyed(ctx, r, r.query.Owner, about)
 	return byID(r, all, func(all wmi.Activities, id string) (wmi.Activity, error) { return all.Of(id), nil })

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
-	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 )
 
@@ -62,10 +61,7 @@ func (c *clusterClients) idOf(group string) string {
 // vmIDOrName returns the key by which Hyper-V is asked for the VM: the verified id, or else the id that the cluster reports. The name
 // comes last, because a copy of the VM may have it as well.
 func (c *clusterClients) vmIDOrName(vc *vmClients, verified string) string {
-	if !vc.has(config.LayerCluster) { // a role with its name has another VM
-		return cmp.Or(verified, vc.config.HyperVName())
-	}
-	return cmp.Or(verified, c.idOf(vc.config.GroupName()), vc.config.HyperVName())
+	return cmp.Or(verified, c.idOf(vc.config.Identity().Group), vc.config.HyperVName())
 }
 
 // heartbeatMonitoring reads how the cluster monitors the heartbeat of a group's VM. It takes the name of the VM resource from the last
@@ -107,6 +103,7 @@ func (c *clusterClients) keepResources(list []wmi.Resource) map[string][]wmi.Res
 		group := strings.ToLower(resource.Group)
 		byGroup[group] = append(byGroup[group], resource)
 	}
+	delete(byGroup, "") // a VM without a role has no resources
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.resources = byGroup

@@ -256,14 +256,7 @@ func (c *clusterClients) outdateSurveysOf(node string, now time.Time) {
 func (c *clusterClients) owner(vc *vmClients) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch {
-	case vc.has(config.LayerCluster):
-		return c.groups[vc.config.GroupName()].Owner
-	case vc.has(config.LayerHost):
-		vm, _, _ := c.lists.Of(vc.config, "").Only()
-		return vm.Host
-	}
-	return ""
+	return vc.hosting().owner(c, vc)
 }
 
 // isSilent reports whether a node did not answer the newest sample.

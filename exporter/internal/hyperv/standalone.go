@@ -19,7 +19,7 @@ type standaloneSource interface {
 
 // readVMs reads the VMs of the host, and finds those among them that have runs_on: host.
 func readVMs(ctx context.Context, o Options) ([]wmi.VirtualMachine, error) {
-	wanted := probe.VMsOn(o.Cluster, config.LayerHost)
+	wanted := o.Cluster.VMsOn(config.LayerHost)
 	if len(wanted) == 0 {
 		return o.Source.VMStates(ctx)
 	}
@@ -36,7 +36,7 @@ func readVMs(ctx context.Context, o Options) ([]wmi.VirtualMachine, error) {
 // hostedVMs returns the configured names of such VMs on this host, by ID in upper case.
 func hostedVMs(o Options) map[string]string {
 	names := map[string]string{}
-	for _, vm := range probe.VMsOn(o.Cluster, config.LayerHost) {
+	for _, vm := range o.Cluster.VMsOn(config.LayerHost) {
 		id := o.Machines.IDOn(vm.Name, o.Node)
 		if id != "" {
 			names[id] = vm.Name

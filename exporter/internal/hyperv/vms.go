@@ -215,7 +215,7 @@ func inventoryNames(ctx context.Context, l log.Logger, o Options, machines []mac
 // is not known yet, it is matched by its name in Hyper-V, which several machines can have.
 func matchConfiguredVMs(o Options, machines []machine) map[string][]string {
 	configured := hostedVMs(o) // by ID in upper case, or by name in lower case
-	for _, vm := range probe.VMsOn(o.Cluster, config.LayerCluster) {
+	for _, vm := range o.Cluster.VMsOn(config.LayerCluster) {
 		key := o.Machines.ID(vm.Name)
 		if key == "" {
 			key = strings.ToLower(vm.HyperVName())

@@ -9,16 +9,6 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 )
 
-// VMsOn lists the VMs that have exactly this layer.
-func VMsOn(cl *config.Cluster, layer config.Layer) (vms []*config.VirtualMachine) {
-	for _, vm := range cl.VirtualMachines {
-		if cmp.Or(vm.RunsOn, config.LayerCluster) == layer {
-			vms = append(vms, vm)
-		}
-	}
-	return vms
-}
-
 // hostedCopy is the machine on one host that counts as a configured VM.
 type hostedCopy struct{ id, guid string }
 

@@ -105,7 +105,7 @@ func (m *Machines) Learn(ctx context.Context, cl *config.Cluster, read func(cont
 		for _, vm := range vms {
 			ids[strings.ToLower(vm.Group)] = vm.ID
 		}
-		for _, vm := range VMsOn(cl, config.LayerCluster) {
+		for _, vm := range cl.VMsOn(config.LayerCluster) {
 			m.Set(vm.Name, ids[strings.ToLower(vm.GroupName())])
 		}
 		m.mu.Lock()
@@ -121,7 +121,7 @@ func (m *Machines) nothingToLearn(cl *config.Cluster) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	readLately := !m.learntAt.IsZero() && time.Since(m.learntAt) < relearnInterval
-	return len(m.ids) >= len(VMsOn(cl, config.LayerCluster)) || readLately
+	return len(m.ids) >= len(cl.VMsOn(config.LayerCluster)) || readLately
 }
 
 // SetGUID stores the BIOS GUID that a host reports for a VM.

@@ -162,7 +162,7 @@ func newNames(cl *config.Cluster) names {
 	if cl.Discovery != nil {
 		n.other = nil // discovery reports unknown VMs, by name
 	}
-	clustered := probe.VMsOn(cl, config.LayerCluster)
+	clustered := cl.VMsOn(config.LayerCluster)
 	for _, vm := range clustered {
 		n.vms[strings.ToLower(vm.GroupName())] = vm
 	}

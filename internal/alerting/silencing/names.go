@@ -231,11 +231,7 @@ func (r *resolver) requirePath() error {
 	if r.Volume == "" || isPath(r.Volume) {
 		return nil
 	}
-	example := "D:"
-	if r.terms().HasCluster {
-		example += ` or C:\ClusterStorage\Volume1`
-	}
-	return fmt.Errorf(`"volume": %s is no path; write it as the alert does, such as %s`, quote(r.Volume), example)
+	return fmt.Errorf(`"volume": %s is no path; write it as the alert does, such as %s`, quote(r.Volume), r.terms().Volumes)
 }
 
 func isPath(volume string) bool { return strings.ContainsAny(volume, `:\/`) }

@@ -30,17 +30,3 @@ func Within(layer config.Layer, fields []Field) []Field {
 	}
 	return kept
 }
-
-// ByLayer has one way to do something for each layer, of which only the machine's own counts.
-type ByLayer[T any] struct{ Cluster, Host, Windows T }
-
-// For returns the way of a layer.
-func (b ByLayer[T]) For(layer config.Layer) T {
-	switch {
-	case layer.Has(config.LayerCluster):
-		return b.Cluster
-	case layer.Has(config.LayerHost):
-		return b.Host
-	}
-	return b.Windows
-}

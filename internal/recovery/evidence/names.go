@@ -61,7 +61,7 @@ func (n Names) hasAddressesOf(listed Names) bool {
 
 // String lists them for an operator.
 func (n Names) String() string {
-	machine := ByLayer[string]{
+	machine := config.ByLayer[string]{
 		Cluster: fmt.Sprintf("clustered role %q, VM %q", n.Group, n.VM),
 		Host:    fmt.Sprintf("VM %q (runs_on: host)", n.VM),
 		Windows: fmt.Sprintf("machine %q (runs_on: other)", n.VM),

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
+	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/platform/display"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
@@ -200,7 +201,7 @@ func recheckOf(method remedy.Method) (check recheck, ok bool) {
 
 // checkPlace is the placement check of a command to a running machine. One without a host has no place: otherComputer has checked its name.
 func (in *Input) checkPlace(snap *evidence.Snapshot, cmd remedy.Command, owner string) (Verdict, bool) {
-	check := evidence.ByLayer[placementCheck]{Cluster: (*Input).checkRole, Host: (*Input).checkHost, Windows: (*Input).anyPlacement}
+	check := config.ByLayer[placementCheck]{Cluster: (*Input).checkRole, Host: (*Input).checkHost, Windows: (*Input).anyPlacement}
 	return check.For(in.RunsOn)(in, snap, cmd, owner)
 }
 

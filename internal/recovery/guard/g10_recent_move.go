@@ -68,7 +68,7 @@ func (in *Input) ownerBefore() (node string, movedAt time.Time) {
 	if len(in.Owners) == 0 {
 		return "", time.Time{}
 	}
-	since := evidence.ByLayer[time.Time]{
+	since := config.ByLayer[time.Time]{
 		Cluster: in.began().Add(-lookBack),
 		Host:    in.firstSign().Add(-standaloneLookBack),
 	}.For(in.RunsOn)

@@ -19,7 +19,7 @@ const (
 func clusterFirstGuard() Guard {
 	return Guard{
 		ID: "G12", Name: "cluster recovery first", For: ForSQLServer, Check: clusterFirst, OfFault: true,
-		Layer: config.LayerCluster, StandaloneName: "failover first",
+		Layer: config.LayerCluster,
 		Needs: always(evidence.FieldViews),
 		Hint:  "wait; Hypervigil checks again when the cluster's time is over",
 		Means: map[string]Meaning{"cluster_first": ClusterFirst},

@@ -17,7 +17,7 @@ const reasonGuestSilent = "guest_silent"
 
 func clusterStateGuard() Guard {
 	return Guard{
-		ID: "G19", Name: "cluster state", StandaloneName: "machine state", Check: withSnapshot(machineState),
+		ID: "G19", Name: "cluster state", Check: withSnapshot(machineState),
 		Needs: (*Input).clusterStateNeeds,
 		Hint:  "look at Get-ClusterNode and Get-ClusterGroup; Hypervigil continues when the cluster is stable",
 		Means: map[string]Meaning{reasonNoTarget: NoOtherNode},

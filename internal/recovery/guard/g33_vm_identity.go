@@ -49,10 +49,7 @@ func vmIdentity(in *Input) Verdict {
 	}
 	verified := in.Identity.Binding
 	if in.ListedID != "" && !verified.HasID(in.ListedID) {
-		holder := fmt.Sprintf("the name %q in Hyper-V", verified.Names.VM)
-		if in.RunsOn.Has(config.LayerCluster) {
-			holder = fmt.Sprintf("clustered role %q", verified.Group)
-		}
+		holder := in.words().holder(verified)
 		return refuse("other_id", "%s has VM %s, but the policy in hypervigil.yml is for VM %s", holder, verified.VMID, in.ListedID).
 			withHint("update the file with discover --update, or correct the VM's id, then reload")
 	}
@@ -79,13 +76,11 @@ func vmIdentity(in *Input) Verdict {
 // verifiedNames says where the proof of the machine begins.
 func (in *Input) verifiedNames() string {
 	verified := in.Identity.Binding
-	switch {
-	case in.RunsOn.Has(config.LayerCluster):
-		return fmt.Sprintf("clustered role %q, VM %s", verified.Group, verified.VMID)
-	case in.RunsOn.Has(config.LayerHost):
-		return "VM " + verified.VMID
-	}
-	return "the addresses in hypervigil.yml"
+	return config.ByLayer[string]{
+		Cluster: fmt.Sprintf("clustered role %q, VM %s", verified.Group, verified.VMID),
+		Host:    "VM " + verified.VMID,
+		Windows: "the addresses in hypervigil.yml",
+	}.For(in.RunsOn)
 }
 
 // reasonRenamed is the reason of G33 and G9 if the configured names changed after the proof.

@@ -18,8 +18,6 @@ type Guard struct {
 	ID    string
 	Name  string
 	Check func(*Input) Verdict
-	// StandaloneName replaces Name for a machine without a cluster, if it is set.
-	StandaloneName string
 	// Needs lists the readings that Check looks at, for the input's fault class and rung; nil if it looks at none. It is
 	// called before there is a snapshot. Only what is listed here is read for a guard.
 	Needs func(*Input) []evidence.Field
@@ -139,7 +137,7 @@ func (g *Guard) evaluate(in *Input) Verdict {
 		v.Outcome = Refuse
 	}
 	v.Guard = g.ID
-	v.Name = g.name(in)
+	v.Name = cmp.Or(in.words().guardNames[g.ID], g.Name)
 	if v.Stops() {
 		v.Unblock = g.hintFor(in, v)
 	}

@@ -1,6 +1,11 @@
 package guard
 
-import "github.com/hypervigil/hypervigil/internal/config"
+import (
+	"fmt"
+
+	"github.com/hypervigil/hypervigil/internal/config"
+	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
+)
 
 // words are the parts of verdicts that differ without a cluster, so that none speaks of a cluster to somebody who has none.
 type words struct {
@@ -17,6 +22,8 @@ type words struct {
 	offVM       string // who starts a VM that does not run
 	noWorker    string // who could work on a VM
 	renamed     string
+	holder      func(evidence.Binding) string // what leads to the VM
+	guardNames  map[string]string             // by Guard.ID, if they differ from Guard.Name
 }
 
 var clusterWords = words{
@@ -33,34 +40,26 @@ var clusterWords = words{
 	offVM:       "the cluster handles this",
 	noWorker:    "neither Hyper-V nor the cluster is",
 	renamed:     "the VM or its role",
+	holder:      func(b evidence.Binding) string { return fmt.Sprintf("clustered role %q", b.Group) },
 }
 
 var standaloneWords = words{
-	entry:     "this group of machines",
-	sampled:   "the hosts",
-	itsHosts:  "the hosts",
-	otherVMs:  "the other machines",
-	outside:   "of receiver.controls",
-	noManager: "no known failover tool",
-	managed:   "fails over by itself",
-	noNode:    "no known failover tool manages the service",
-	samePlace: "the same machine still answers",
-	offVM:     "Hypervigil starts no VM",
-	noWorker:  "Hyper-V is not",
-	renamed:   "the VM",
+	entry:      "this group of machines",
+	sampled:    "the hosts",
+	itsHosts:   "the hosts",
+	otherVMs:   "the other machines",
+	outside:    "of receiver.controls",
+	noManager:  "no known failover tool",
+	managed:    "fails over by itself",
+	noNode:     "no known failover tool manages the service",
+	samePlace:  "the same machine still answers",
+	offVM:      "Hypervigil starts no VM",
+	noWorker:   "Hyper-V is not",
+	renamed:    "the VM",
+	holder:     func(b evidence.Binding) string { return fmt.Sprintf("the name %q in Hyper-V", b.Names.VM) },
+	guardNames: map[string]string{"G12": "failover first", "G19": "machine state"},
 }
 
-func (in *Input) words() *words {
-	if in.RunsOn.Has(config.LayerCluster) {
-		return &clusterWords
-	}
-	return &standaloneWords
-}
+var layerWords = config.ByLayer[*words]{Cluster: &clusterWords, Host: &standaloneWords, Windows: &standaloneWords}
 
-// name is the name of a guard for the input's machine.
-func (g *Guard) name(in *Input) string {
-	if g.StandaloneName == "" || in.RunsOn.Has(config.LayerCluster) {
-		return g.Name
-	}
-	return g.StandaloneName
-}
+func (in *Input) words() *words { return layerWords.For(in.RunsOn) }

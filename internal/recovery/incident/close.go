@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/platform/display"
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
@@ -197,13 +196,10 @@ func (st *stepper) healer(i *Incident) Healer {
 		return ByPerson
 	}
 	from, _ := st.ownerChange(i)
-	switch {
-	case from == "" && !i.class().NodeLost:
+	if from == "" && !i.class().NodeLost {
 		return i.unaided()
-	case st.s.layerOf(i.VM).Has(config.LayerCluster):
-		return ByCluster
 	}
-	return BySomebodyElse
+	return st.s.hosting(i.VM).mover
 }
 
 // startedForAnother reports whether another incident started the service of this one, as the restart of SQL Server does with Agent.

@@ -42,7 +42,7 @@ func (st *stepper) healthOf(i *Incident, snap *evidence.Snapshot) (h health, why
 	if h, why := databaseHealth(baseline.Databases, snap.Login.Value); h != isHealthy {
 		return h, why
 	}
-	if h, why := st.placeHealth(i, snap); h != isHealthy {
+	if h, why := st.s.hosting(i.VM).health(st, i, snap); h != isHealthy {
 		return h, why
 	}
 	alert := snap.Alert
@@ -120,15 +120,6 @@ func databaseHealth(before map[string]string, login evidence.Login) (health, str
 			done = fmt.Sprintf(" (%d %% done)", p.Percent)
 		}
 		return isUnhealthy, fmt.Sprintf("database %q is %s%s; it was %s when SQL Server was last healthy", name, state, done, was)
-	}
-	return isHealthy, ""
-}
-
-// placeHealth judges what the machine runs on.
-func (st *stepper) placeHealth(i *Incident, snap *evidence.Snapshot) (health, string) {
-	checks := evidence.ByLayer[func(*Incident, *evidence.Snapshot) (health, string)]{Cluster: st.groupHealth, Host: hostHealth}
-	if check := checks.For(st.s.layerOf(i.VM)); check != nil {
-		return check(i, snap)
 	}
 	return isHealthy, ""
 }

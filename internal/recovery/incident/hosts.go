@@ -106,10 +106,7 @@ func (s *State) places(sample Sampled, view wmi.View, entry *config.Cluster) []p
 	for _, g := range view.Groups {
 		list = append(list, place{key: g.Name, host: g.Owner})
 	}
-	for _, vm := range entry.VirtualMachines {
-		if vm.RunsOn.Has(config.LayerCluster) {
-			continue
-		}
+	for _, vm := range entry.VMsOn(config.LayerHost, config.LayerWindows) {
 		id := evidence.VM{Cluster: entry.Name, Name: vm.Name}
 		list = slices.DeleteFunc(list, func(role place) bool { return role.key == vm.GroupName() })
 		if slices.Contains(s.hiddenCopies(sample.VMs, id), s.Owner(id)) {
@@ -188,7 +185,7 @@ func (st *stepper) answeringHosts(i *Incident, owner string) []string {
 }
 
 // hostHealth requires that a host runs the VM (G26). That may be another copy than before, after a failover by hand.
-func hostHealth(_ *Incident, snap *evidence.Snapshot) (health, string) {
+func hostHealth(_ *stepper, _ *Incident, snap *evidence.Snapshot) (health, string) {
 	switch {
 	case len(snap.Copies.Running()) > 0:
 		return isHealthy, ""

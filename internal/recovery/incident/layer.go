@@ -1,6 +1,8 @@
 package incident
 
 import (
+	"time"
+
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
@@ -17,6 +19,24 @@ func (s *State) layerOf(id evidence.VM) config.Layer {
 	}
 	return vm.RunsOn
 }
+
+// hosting has what an incident does differently in each layer.
+type hosting struct {
+	role   func(*State, evidence.VM, time.Time) Role
+	health func(*stepper, *Incident, *evidence.Snapshot) (health, string) // of what the machine runs on (G26)
+	toAsk  func(st *stepper, i *Incident, owner string) []string          // the hosts of the final check (G9); nil without hosts
+	mover  Healer                                                         // who has moved a VM that Hypervigil has not
+}
+
+var hostings = config.ByLayer[hosting]{
+	Cluster: hosting{role: (*State).stateInCluster, health: (*stepper).groupHealth, toAsk: (*stepper).answering, mover: ByCluster},
+	Host:    hosting{role: (*State).stateOnHost, health: hostHealth, toAsk: (*stepper).answeringHosts, mover: BySomebodyElse},
+	Windows: hosting{role: (*State).stateOnHost, health: nothingToJudge, mover: BySomebodyElse},
+}
+
+func (s *State) hosting(id evidence.VM) hosting { return hostings.For(s.layerOf(id)) }
+
+func nothingToJudge(*stepper, *Incident, *evidence.Snapshot) (health, string) { return isHealthy, "" }
 
 // readable returns those of the readings that a VM has.
 func (s *State) readable(id evidence.VM, fields []evidence.Field) []evidence.Field {

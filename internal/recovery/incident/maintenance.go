@@ -56,10 +56,8 @@ func (s MaintenanceScope) Scope() string {
 // ShortScope is Scope for a text that has named the cluster already.
 func (s MaintenanceScope) ShortScope() string {
 	switch {
-	case s.Node != "" && !s.Layer.Has(config.LayerCluster):
-		return "host " + s.Node
 	case s.Node != "":
-		return "node " + s.Node
+		return s.Layer.Words().Node + " " + s.Node
 	case len(s.VMs) > 3:
 		return fmt.Sprintf("%d VMs", len(s.VMs))
 	case len(s.VMs) > 0:

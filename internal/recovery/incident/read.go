@@ -162,7 +162,7 @@ func (st *stepper) instanceToRead(i *Incident) string {
 
 // answering lists the owner and one more node that answered in the newest snapshot with views. The evidence of the final check
 // must be young, and a dead node would delay it.
-func answering(i *Incident, owner string) []string {
+func (*stepper) answering(i *Incident, owner string) []string {
 	nodes := []string{owner}
 	for _, snap := range slices.Backward(i.Snapshots) {
 		if len(snap.Views) == 0 {

@@ -119,13 +119,10 @@ func (s *State) resultOn(id evidence.VM, node string, now time.Time) machineResu
 }
 
 // checkedNode is the key of a node's result. Its VMs without a cluster need fewer rights and commands, and share a result of their own.
-type checkedNode struct {
-	name      string
-	clustered bool
-}
+type checkedNode struct{ name, layer string }
 
 func (s *State) checkedNode(id evidence.VM, node string) checkedNode {
-	return checkedNode{name: node, clustered: s.layerOf(id).Has(config.LayerCluster)}
+	return checkedNode{name: node, layer: s.layerOf(id).String()}
 }
 
 // MachinesDue lists the machines that the readiness check of a VM must check now. ReadinessChecked brings their results.
@@ -157,16 +154,18 @@ func (s *State) MachinesDue(id evidence.VM, now time.Time) []evidence.MachineRea
 	}
 	subject := plannedOf(id, vm, evidence.NoInstance)
 	allAnswer := s.Clusters[id.Cluster].Seen.Answers == len(cluster.Nodes) // a silent node would delay the check
-	for n, node := range cluster.Nodes {
-		mayGetCommand := node.Name == owner || layer.Has(config.LayerCluster)
-		if !mayGetCommand || !due(node.Name, retryNode) {
+	nodes := slices.DeleteFunc(slices.Clone(cluster.Nodes), func(node *config.Node) bool {
+		return node.Name != owner && !layer.Has(config.LayerCluster) // it never gets a command for this VM
+	})
+	for n, node := range nodes {
+		if !due(node.Name, retryNode) {
 			continue
 		}
 		target := checkedMachine{node: node.Name, owner: owner}
 		if node.Name == owner {
 			target.secondNode = owner // unless all nodes answer, any other node may be the silent one
-			if allAnswer && layer.Has(config.LayerCluster) {
-				target.secondNode = cluster.Nodes[(n+1)%len(cluster.Nodes)].Name
+			if allAnswer {
+				target.secondNode = nodes[(n+1)%len(nodes)].Name
 			}
 		} else if !allAnswer || s.hosts(id.Cluster, node.Name) {
 			// A node that owns VMs is checked by those. An empty node is checked from here, because a move may go there.
@@ -179,8 +178,8 @@ func (s *State) MachinesDue(id evidence.VM, now time.Time) []evidence.MachineRea
 
 // hosts reports whether a node owns a clustered VM of the inventory.
 func (s *State) hosts(cluster, node string) bool {
-	return slices.ContainsFunc(s.Config.Cluster(cluster).VirtualMachines, func(vm *config.VirtualMachine) bool {
-		return vm.RunsOn.Has(config.LayerCluster) && s.Owner(evidence.VM{Cluster: cluster, Name: vm.Name}) == node
+	return slices.ContainsFunc(s.Config.Cluster(cluster).VMsOn(config.LayerCluster), func(vm *config.VirtualMachine) bool {
+		return s.Owner(evidence.VM{Cluster: cluster, Name: vm.Name}) == node
 	})
 }
 

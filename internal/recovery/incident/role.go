@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
-	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 )
 
@@ -37,10 +36,9 @@ func rolesOf(view wmi.View) map[string]Role {
 }
 
 // Role is the state of a VM's role in the newest sample. Without a cluster, it is what the VM's host reports.
-func (s *State) Role(id evidence.VM, now time.Time) Role {
-	if !s.layerOf(id).Has(config.LayerCluster) {
-		return s.stateOnHost(id, now)
-	}
+func (s *State) Role(id evidence.VM, now time.Time) Role { return s.hosting(id).role(s, id, now) }
+
+func (s *State) stateInCluster(id evidence.VM, now time.Time) Role {
 	cluster := s.Clusters[id.Cluster]
 	vm, ok := s.inventory(id)
 	answered := cluster.Seen.Answers > 0 || cluster.Seen.unclustered

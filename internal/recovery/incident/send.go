@@ -49,9 +49,8 @@ func (st *stepper) finalQuery(i *Incident, record *CommandRecord) evidence.Query
 	query.LoginTimeout = min(2*time.Duration(st.s.VMs.of(i.VM).loginLatency), st.s.exporterTimeouts.login)
 	query.Last, query.OthersFor = guard.ActsOn(record.Command, st.serviceOf(i, record.Command))
 	// The order matters: answering needs the owner that newQuery has set, which the owner in the plan then replaces.
-	toAsk := evidence.ByLayer[func(*Incident, string) []string]{Cluster: answering, Host: st.answeringHosts}.For(st.s.layerOf(i.VM))
-	if toAsk != nil {
-		query.Nodes = toAsk(i, cmp.Or(query.Owner, record.Owner))
+	if toAsk := st.s.hosting(i.VM).toAsk; toAsk != nil {
+		query.Nodes = toAsk(st, i, cmp.Or(query.Owner, record.Owner))
 	}
 	query.Owner = record.Owner
 	query.PID = record.Command.PID

@@ -145,13 +145,10 @@ func lostItsNode(s *incident.State, i *incident.Incident) bool {
 	if vm == nil || i.OwnerBefore == "" || !stoppedAndLeftAlone {
 		return false
 	}
-	if !vm.RunsOn.Has(config.LayerCluster) { // only an operator moves such a VM
-		return false
-	}
 	// A later move did not cause the fault. The receiver can learn of a move one sample after the alert.
 	movedBefore := i.OpenedAt.Add(s.Config.Receiver.SampleInterval)
 	owner := i.OwnerBefore
-	for _, o := range s.Clusters[i.Cluster].Owners[vm.GroupName()] {
+	for _, o := range s.Clusters[i.Cluster].Owners[vm.Identity().Group] { // only an operator moves a VM without a role
 		if o.Since.Before(movedBefore) {
 			owner = o.Node
 		}

@@ -84,11 +84,7 @@ func readyToAct(s *incident.State, starting, unverified []string, now time.Time)
 	case len(starting) > 0 && justStarted(s, now):
 		return Hypervigil{State: NotReady, Starting: true, Text: "Hypervigil has just started, and sends no commands yet."}
 	case len(starting) > 0:
-		what := "machines"
-		if SiteTerms(s.Config).HasCluster {
-			what = "clusters"
-		}
-		return Hypervigil{State: NotReady, Text: "Hypervigil still reads the " + what + ". It sends no commands yet."}
+		return Hypervigil{State: NotReady, Text: "Hypervigil still reads the " + SiteTerms(s.Config).Monitored + ". It sends no commands yet."}
 	case len(storms) > 0:
 		text := "Many VMs in " + strings.Join(storms, ", ") + " failed at once, or Hypervigil could not reach them. " +
 			"It starts no action there by itself until 5 min after this has ended."

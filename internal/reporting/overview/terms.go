@@ -9,19 +9,26 @@ import (
 
 // Terms are the words for the parts of a layer. They also say which parts there are to show.
 type Terms struct {
-	Cluster, Node, VM    string // for the entries of clusters, nodes and virtual_machines
+	config.Words
+	Monitored            string // what Hypervigil reads, in the plural
+	Volumes              string // examples of their paths
+	Contents             string // the format for a VM, its host and what it has; without a cluster, it may be off
 	HasCluster, HasHosts bool
+}
+
+var layerTerms = config.ByLayer[Terms]{
+	Cluster: Terms{
+		Monitored: "clusters", Volumes: `D: or C:\ClusterStorage\Volume1`, Contents: "%s runs%s with %s", HasCluster: true, HasHosts: true,
+	},
+	Host:    Terms{Monitored: "machines", Volumes: "D:", Contents: "%s%s has %s", HasHosts: true},
+	Windows: Terms{Monitored: "machines", Volumes: "D:", Contents: "%s%s has %s"},
 }
 
 // TermsOf returns the terms of a layer.
 func TermsOf(layer config.Layer) Terms {
-	switch {
-	case layer.Has(config.LayerCluster):
-		return Terms{Cluster: "cluster", Node: "node", VM: "VM", HasCluster: true, HasHosts: true}
-	case layer.Has(config.LayerHost):
-		return Terms{Cluster: "group", Node: "host", VM: "VM", HasHosts: true}
-	}
-	return Terms{Cluster: "group", Node: "host", VM: "machine"}
+	terms := layerTerms.For(layer)
+	terms.Words = layer.Words()
+	return terms
 }
 
 // SiteTerms are the terms for texts about a whole configuration.

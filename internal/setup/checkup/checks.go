@@ -74,16 +74,12 @@ func checks() []check {
 // checksOn lists the checks of a layer, in its words.
 func checksOn(layer config.Layer) []check {
 	list := slices.DeleteFunc(checks(), func(c check) bool { return !layer.Has(c.needs) })
-	if layer.Has(config.LayerHost) {
-		return list
-	}
-	physical := strings.NewReplacer("In the VM", "On the machine", "in the VM", "on the machine", "its VM", "its machine",
-		"the virtual disk", "the disk", " Both work while the VM runs.", "", "some guests", "some SQL Servers")
+	words := strings.NewReplacer(layerWords.For(layer).replaced...)
 	for n, c := range list {
-		list[n].title = physical.Replace(c.title)
-		list[n].why = physical.Replace(c.why)
+		list[n].title = words.Replace(c.title)
+		list[n].why = words.Replace(c.why)
 		for i, step := range c.fix {
-			c.fix[i].Text = physical.Replace(step.Text)
+			c.fix[i].Text = words.Replace(step.Text)
 		}
 	}
 	return list

@@ -48,29 +48,40 @@ func (s Server) Facts(at time.Time) []string {
 type Words struct {
 	Host                            string // the heading for Server.Node; empty without hosts
 	WhereToRun, Forecast, Unchanged string
+	approval                        string   // ends the verdict about the recoveries
+	failedCheck                     string   // the check that reports a failed VM
+	replaced                        []string // pairs of a text about a VM and its replacement
+}
+
+const (
+	runOn     = "Unless a fix says otherwise, run its commands in PowerShell on "
+	asService = "Hypervigil can also run as a service that restarts "
+	forecast  = "a failed SQL Server. This part only says whether that would work."
+)
+
+var layerWords = config.ByLayer[Words]{
+	Cluster: Words{
+		Host: "Node", WhereToRun: runOn + "a working node.", Forecast: asService + "or moves " + forecast,
+		Unchanged: "Nothing was changed in the cluster.", failedCheck: "VMFailed",
+	},
+	Host: Words{
+		Host: "Host", WhereToRun: runOn + "the host.", Forecast: asService + forecast,
+		Unchanged: "Nothing was changed.", failedCheck: "VMFilesLost",
+	},
+	Windows: Words{
+		WhereToRun: runOn + "the machine.", Unchanged: "Nothing was changed.",
+		Forecast: asService + forecast +
+			" If this machine runs on Hyper-V, name its host instead. Hypervigil can then also reset a dead Windows.",
+		approval: " By default, it asks you before it ends a SQL Server that hangs.",
+		replaced: []string{
+			"In the VM", "On the machine", "in the VM", "on the machine", "its VM", "its machine",
+			"the virtual disk", "the disk", " Both work while the VM runs.", "", "some guests", "some SQL Servers",
+		},
+	},
 }
 
 // Words returns those of the report's layer.
-func (r *Report) Words() Words {
-	const (
-		run      = "Unless a fix says otherwise, run its commands in PowerShell on "
-		service  = "Hypervigil can also run as a service that restarts "
-		forecast = "a failed SQL Server. This part only says whether that would work."
-	)
-	switch {
-	case r.RunsOn.Has(config.LayerCluster):
-		return Words{
-			Host: "Node", WhereToRun: run + "a working node.", Forecast: service + "or moves " + forecast,
-			Unchanged: "Nothing was changed in the cluster.",
-		}
-	case r.RunsOn.Has(config.LayerHost):
-		return Words{Host: "Host", WhereToRun: run + "the host.", Forecast: service + forecast, Unchanged: "Nothing was changed."}
-	}
-	return Words{
-		WhereToRun: run + "the machine.", Unchanged: "Nothing was changed.",
-		Forecast: service + forecast + " If this machine runs on Hyper-V, name its host instead. Hypervigil can then also reset a dead Windows.",
-	}
-}
+func (r *Report) Words() Words { return layerWords.For(r.RunsOn) }
 
 // Verdict is what applies to some SQL Servers if a fault occurs.
 type Verdict struct {
@@ -123,10 +134,7 @@ func addVerdict(list []Verdict, answer string, s Server, why ...string) []Verdic
 			possible = append(possible, f.Fault)
 		}
 	}
-	title := answer + ", if " + faults(possible) + "."
-	if !s.RunsOn.Has(config.LayerHost) {
-		title += " By default, it asks you before it ends a SQL Server that hangs."
-	}
+	title := answer + ", if " + faults(possible) + "." + layerWords.For(s.RunsOn).approval
 	n := slices.IndexFunc(list, func(v Verdict) bool { return v.Title == title })
 	if n < 0 {
 		n = len(list)

@@ -47,10 +47,7 @@ func discoveryAlerts(f discover.Facts) []alert {
 func checkOf(vm discover.VM) string {
 	switch vm.Fault {
 	case discover.Failed:
-		if !vm.RunsOn.Has(config.LayerCluster) {
-			return "VMFilesLost"
-		}
-		return "VMFailed"
+		return layerWords.For(vm.RunsOn).failedCheck
 	case discover.Paused:
 		return "SQLServerVMPaused"
 	case discover.Silent:

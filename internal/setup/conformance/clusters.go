@@ -136,10 +136,7 @@ func (c *Clusters) add(cl *config.Cluster, changeVM string) error {
 
 // addNodes creates the clients of a cluster's nodes. They get the operator account as well if a VM may be changed.
 func (c *Clusters) addNodes(cl *config.Cluster, victim string) (err error) {
-	noun := "host"
-	if cl.RunsOn.Has(config.LayerCluster) {
-		noun = "node"
-	}
+	noun := cl.RunsOn.Words().Node
 	for n, configured := range cl.Nodes {
 		entry := &node{cluster: cl.Name, nodeName: configured.Name, machine: machine{
 			name: cl.Name + "/" + configured.Name, label: fmt.Sprintf("%s-%d", noun, len(c.nodes)+1), spare: n >= maxChecked, layer: cl.RunsOn,

@@ -208,12 +208,7 @@ func (f *follower) hasOwnName(vm VM) bool {
 
 // add makes a record for a VM that has none, if a login to one of its instances has worked.
 func (f *follower) add(vm VM) {
-	id := config.Identity{ID: vm.ID, VMName: vm.Name, Address: vm.Guest}
-	shared := "name or address"
-	if vm.RunsOn.Has(config.LayerCluster) {
-		id.Group = vm.Group
-		shared = "name, clustered role or address"
-	}
+	id := config.Identity{ID: vm.ID, Group: vm.Group, VMName: vm.Name, Address: vm.Guest}.On(vm.RunsOn)
 	taken := entries{names: namesOf(f.next.VMs)}
 	record := config.FoundVM{Name: taken.reserveName(vm.Name), Was: id, Now: id, Added: f.now}
 	subject := config.Unmonitored{Name: remark(vm.Name), Group: vm.Group}
@@ -229,7 +224,7 @@ func (f *follower) add(vm VM) {
 	case len(vm.Servers) == 0:
 		f.leaveOut(subject, &Problem{Why: "they have no SQL Server", Normal: true})
 	case overlaps(f.next.VMs, id):
-		f.leaveOut(subject, because("a monitored VM has the same "+shared, "Give each its own"))
+		f.leaveOut(subject, because("a monitored VM has the same "+wordsFor(vm.RunsOn).unique, "Give each its own"))
 	default:
 		f.followInstances(&record, vm)
 		if len(record.SQLServers) > 0 {

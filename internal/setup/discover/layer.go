@@ -77,35 +77,51 @@ func (s layerSigns) mayBeNode() bool { return hasName(s.services, clusterService
 
 // words are the parts of texts that differ between the layers.
 type words struct {
-	whole    string // what an entry of the file describes
-	host     string
-	otherVMs string // what other_vms has, and its effect
-	manager  string // the tool that shows the screen of a VM
-	observed string // what has the policy observed
+	whole     string // what an entry of the file describes
+	host      string
+	otherVMs  string // what other_vms has, and its effect
+	manager   string // the tool that shows the screen of a VM
+	observed  string // what has the policy observed
+	followed  string // what discovery follows
+	runsOn    string // the line of an entry
+	rolesRule string
+	unique    string // what two VMs must not share
+	addHint   string // a line at the top of a new file
+
+	scriptForHost, scriptForGuest string // arguments of permissions.ps1
 }
 
-func wordsFor(layer config.Layer) words {
-	switch {
-	case layer.Has(config.LayerCluster):
-		return words{
-			whole: "cluster", host: "node", manager: "Failover Cluster Manager",
-			observed: "failover cluster instances and new VMs",
-			otherVMs: "clustered roles. An alert reports those that are neither here nor above.",
-		}
-	case layer.Has(config.LayerHost):
-		return words{whole: "host", host: "host", otherVMs: "names in Hyper-V.", manager: "Hyper-V Manager", observed: "new VMs"}
-	}
-	return words{whole: "machine", observed: "new machines"}
+const addHint = "# Add a further machine:     {program} discover --update hypervigil.yml --add NAME --write\n"
+
+var layerWords = config.ByLayer[words]{
+	Cluster: words{
+		whole: "cluster", host: "node", manager: "Failover Cluster Manager",
+		observed: "failover cluster instances and new VMs", followed: "VMs that come, go and are renamed",
+		otherVMs:  "clustered roles. An alert reports those that are neither here nor above.",
+		rolesRule: strings.Replace(RolesRule, "hosts and", "hosts, cluster and", 1),
+		unique:    "name, clustered role or address", scriptForHost: "-Role Node", scriptForGuest: "-Role Guest",
+	},
+	Host: words{
+		whole: "host", host: "host", manager: "Hyper-V Manager", otherVMs: "names in Hyper-V.",
+		observed: "new VMs", followed: "VMs that come, go and are renamed", rolesRule: RolesRule,
+		runsOn: "    runs_on: host   # standalone Hyper-V. List hosts together if VMs move or are replicated between them\n",
+		unique: "name or address", scriptForHost: "-As Host", scriptForGuest: "-As Guest", addHint: addHint,
+	},
+	Windows: words{
+		whole: "machine", observed: "new machines", followed: "SQL Servers that come and go", rolesRule: RolesRule,
+		runsOn: "    runs_on: other   # only services are recovered. For a VM of Hyper-V, discover its host instead\n",
+		unique: "name or address", scriptForHost: "-As Host", scriptForGuest: "-As Guest", addHint: addHint,
+	},
 }
 
-// wordPermissions gives the calls of permissions.ps1 the names that its parameters have without a cluster.
+func wordsFor(layer config.Layer) words { return layerWords.For(layer) }
+
+// wordPermissions gives the calls of permissions.ps1 the names that its parameters have in the layer.
 func (f Facts) wordPermissions() {
-	if f.RunsOn.Has(config.LayerCluster) {
-		return
-	}
+	w := wordsFor(f.RunsOn)
 	reword := func(p *Problem) {
 		if p != nil {
-			p.Do = p.Do.Fill("-Role Node", "-As Host").Fill("-Role Guest", "-As Guest")
+			p.Do = p.Do.Fill("-Role Node", w.scriptForHost).Fill("-Role Guest", w.scriptForGuest)
 		}
 	}
 	for _, node := range f.Nodes {

@@ -35,14 +35,6 @@ const RolesRule = "The names of the credentials say what each is for: reader (ho
 	"operator and guest-operator (recovery actions); a name may have more in it, such as sql-monitor. " +
 	"The reader replaces what is missing. A single credential is used for everything"
 
-// rolesRuleFor is RolesRule for the file of a layer.
-func rolesRuleFor(layer config.Layer) string {
-	if layer.Has(config.LayerCluster) {
-		return strings.Replace(RolesRule, "hosts and", "hosts, cluster and", 1)
-	}
-	return RolesRule
-}
-
 // ChooseRoles applies RolesRule.
 func ChooseRoles(credentials map[string]*config.Credential) (Roles, error) {
 	var r Roles

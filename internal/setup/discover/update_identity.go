@@ -1,6 +1,7 @@
 package discover
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -58,10 +59,7 @@ func sameKind(known *config.VirtualMachine, vm VM) bool {
 
 // groupOf is VM.Group for an entry of the file.
 func groupOf(known *config.VirtualMachine) string {
-	if known.RunsOn.Has(config.LayerCluster) {
-		return known.GroupName()
-	}
-	return known.HyperVName()
+	return cmp.Or(known.Identity().Group, known.HyperVName())
 }
 
 // sameGuestWithoutID reports whether an entry without an ID has the address of the VM's guest. VM.Guest is only set after the guest at

@@ -71,13 +71,7 @@ const (
 
 // ConfigurationOn returns the configuration of a machine of this layer.
 func ConfigurationOn(layer config.Layer) string {
-	switch {
-	case layer.Has(config.LayerCluster):
-		return Configuration
-	case layer.Has(config.LayerHost):
-		return StandaloneHost
-	}
-	return SingleMachine
+	return config.ByLayer[string]{Cluster: Configuration, Host: StandaloneHost, Windows: SingleMachine}.For(layer)
 }
 
 // ErrNoIncident is the error of a trial whose fault led to no incident.

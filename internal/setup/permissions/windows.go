@@ -60,12 +60,11 @@ type machines struct {
 	nodes, guests, services             []string
 }
 
+var nodesParameters = config.ByLayer[string]{Cluster: "Nodes", Host: "Hosts", Windows: "Hosts"}
+
 // machinesOf groups the machines of a cluster, so that no account gets rights where Hypervigil does not use it. The nodes come first.
 func machinesOf(cl *config.Cluster) []*machines {
-	hosts := &machines{nodesParameter: "Nodes"}
-	if !cl.RunsOn.Has(config.LayerCluster) {
-		hosts.nodesParameter = "Hosts"
-	}
+	hosts := &machines{nodesParameter: nodesParameters.For(cl.RunsOn)}
 	for _, n := range cl.Nodes {
 		hosts.reader = cl.Accounts(n).Reader
 		hosts.nodeOperator = cl.Accounts(n).Operator

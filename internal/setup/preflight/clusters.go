@@ -82,10 +82,7 @@ func (c *checks) settings(cl *config.Cluster, v wmi.View) {
 
 // roles checks that each VM has a clustered role, and notes what the cluster does with that role by itself.
 func (c *checks) roles(cl *config.Cluster, v wmi.View) {
-	for _, vm := range cl.VirtualMachines {
-		if !vm.RunsOn.Has(config.LayerCluster) {
-			continue
-		}
+	for _, vm := range cl.VMsOn(config.LayerCluster) {
 		at := Location{Name: cl.Name + "/" + vm.Name}
 		i := slices.IndexFunc(v.Groups, func(g wmi.Group) bool { return strings.EqualFold(g.Name, vm.GroupName()) })
 		if i < 0 {

@@ -51,8 +51,8 @@ const accessDenied = 5
 
 func (m machine) noWinRM() cause {
 	c := m.lacksRight("may not use WinRM on a " + m.noun())
-	if m.role == roleNode && m.layer.Has(config.LayerCluster) {
-		c.fix = c.fix.Say("On one node, add -Cluster.")
+	if m.role == roleNode {
+		c.fix = c.fix.Say(m.words().onOneHost)
 	}
 	return c
 }

@@ -42,11 +42,6 @@ func (c *checks) checkVMs(ctx context.Context, m machine, h *wmi.Host) bool {
 	return true
 }
 
-// onHosts lists the VMs of an entry that have a host, but no clustered role.
-func onHosts(cl *config.Cluster) []*config.VirtualMachine {
-	return slices.DeleteFunc(slices.Clone(cl.VirtualMachines), func(vm *config.VirtualMachine) bool { return !vm.RunsOn.Standalone() })
-}
-
 // checkUnclustered notes each VM of this host that a cluster has, although hypervigil.yml says otherwise.
 func (c *checks) checkUnclustered(ctx context.Context, m machine, h *wmi.Host, list evidence.HostLists) {
 	clusteredIDs := sync.OnceValues(func() ([]string, error) { return h.ClusteredIDs(ctx) })
@@ -54,7 +49,7 @@ func (c *checks) checkUnclustered(ctx context.Context, m machine, h *wmi.Host, l
 		ids, _ := clusteredIDs() // G33 reports if this cannot be read
 		return slices.ContainsFunc(ids, func(id string) bool { return wmi.SameMachineID(id, v.ID) })
 	}
-	for _, vm := range onHosts(m.cluster) {
+	for _, vm := range m.cluster.VMsOn(config.LayerHost) {
 		if slices.ContainsFunc(list.Of(vm, "").All(), isClustered) {
 			c.found.add(wrongLayer, Location{Name: m.cluster.Name + "/" + vm.Name}, vm.Name)
 		}
@@ -89,8 +84,8 @@ func (c *checks) markIfStopped(m machine, vm wmi.ClusteredVM, visible []wmi.Virt
 	if !onThisNode || visible[n].State == wmi.VMRunning {
 		return
 	}
-	for _, known := range m.cluster.VirtualMachines {
-		if known.RunsOn.Has(config.LayerCluster) && strings.EqualFold(known.GroupName(), vm.Group) {
+	for _, known := range m.cluster.VMsOn(config.LayerCluster) {
+		if strings.EqualFold(known.GroupName(), vm.Group) {
 			c.found.markStopped(m.cluster.Name + "/" + known.Name)
 		}
 	}
@@ -119,7 +114,7 @@ func (c *checks) locateOnHosts(cl *config.Cluster) {
 	if len(lists) < len(cl.Nodes) {
 		return // the missing host may run any of them
 	}
-	for _, vm := range onHosts(cl) {
+	for _, vm := range cl.VMsOn(config.LayerHost) {
 		at := Location{Name: cl.Name + "/" + vm.Name}
 		switch copies := lists.Of(vm, ""); {
 		case len(copies.All()) == 0:

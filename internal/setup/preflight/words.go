@@ -14,34 +14,33 @@ type words struct {
 	hostActions  string // what these accounts do to a VM
 	eventSources string
 	addressRule  string // ends the advice to correct an address
+	onOneHost    string // ends the advice to run permissions.ps1 on the hosts
 	// scriptForHost and scriptForGuest are arguments of permissions.ps1.
 	scriptForHost, scriptForGuest string
 	noNamespace                   cause
 }
 
-func wordsOf(layer config.Layer) words {
-	if layer.Has(config.LayerCluster) {
-		return words{
-			host: "node", guest: "guest", entry: "The cluster",
-			newAccounts: "two accounts", operators: "them as operator and guest_operator of the cluster",
-			hostActions: "move, start or restart", eventSources: "the cluster and of Hyper-V",
-			addressRule:   ": that of a node must not be that of the cluster, which moves",
-			scriptForHost: "-Role Node", scriptForGuest: "-Role Guest", noNamespace: notANode,
-		}
-	}
-	w := words{
+var layerWords = config.ByLayer[words]{
+	Cluster: words{
+		host: "node", guest: "guest", entry: "The cluster",
+		newAccounts: "two accounts", operators: "them as operator and guest_operator of the cluster",
+		hostActions: "move, start or restart", eventSources: "the cluster and of Hyper-V",
+		addressRule:   ": that of a node must not be that of the cluster, which moves",
+		scriptForHost: "-Role Node", scriptForGuest: "-Role Guest", noNamespace: notANode, onOneHost: "On one node, add -Cluster.",
+	},
+	Host: words{
 		host: "host", guest: "guest", entry: "The entry in hypervigil.yml",
 		newAccounts: "two accounts", operators: "them as operator and guest_operator",
-		hostActions: "restart", eventSources: "Hyper-V",
-		scriptForHost: "-As Host", scriptForGuest: "-As Guest", noNamespace: notAHost,
-	}
-	if !layer.Has(config.LayerHost) {
-		w.guest = "machine"
-		w.newAccounts = "an account"
-		w.operators = "it as guest_operator"
-	}
-	return w
+		hostActions: "restart", eventSources: "Hyper-V", scriptForHost: "-As Host", scriptForGuest: "-As Guest", noNamespace: notAHost,
+	},
+	Windows: words{
+		host: "host", guest: "machine", entry: "The entry in hypervigil.yml",
+		newAccounts: "an account", operators: "it as guest_operator",
+		hostActions: "restart", eventSources: "Hyper-V", scriptForHost: "-As Host", scriptForGuest: "-As Guest", noNamespace: notAHost,
+	},
 }
+
+func wordsOf(layer config.Layer) words { return layerWords.For(layer) }
 
 func (m machine) words() words { return wordsOf(m.layer) }
 

@@ -135,11 +135,7 @@ func (c *console) vmFrame(r *http.Request, id evidence.VM, vm overview.Found, h 
 	f.Scope = id.Name
 	f.Dashboard = c.dashboard(id)
 	f.Charts = chartsOf(vmPath(id.Cluster, id.Name), r)
-	format := "%s runs%s with %s"
-	if !vm.Terms().HasCluster { // it may be off
-		format = "%s%s has %s"
-	}
-	f.Facts = append(f.Facts, text(format, id.Name, onNode, contents(vm.VM)))
+	f.Facts = append(f.Facts, text(vm.Terms().Contents, id.Name, onNode, contents(vm.VM)))
 	return f
 }
 
