@@ -34,11 +34,11 @@ func (f file) read() ([]byte, error) {
 	return b, err
 }
 
-// tracked lists the files of the repository that users get: the manual, the dashboards, the rules, the examples, and the folders linux and
-// windows beside this program.
+// tracked lists the files of the repository that users get: the manual, the dashboards, the rules, the examples, the installer, and the
+// folder linux beside this program.
 func tracked(ctx context.Context) ([]string, error) {
 	list := exec.CommandContext(ctx, "git", "ls-files", "-z", "--",
-		":(glob)*.md", "LICENSE", "docs", "dashboards", "rules", "internal/tools/release")
+		":(glob)*.md", "LICENSE", "install.ps1", "docs", "dashboards", "rules", "internal/tools/release")
 	for n := 0; n < len(examplePaths); n += 2 {
 		list.Args = append(list.Args, examplePaths[n])
 	}
@@ -57,6 +57,7 @@ func contents(repository []string, programs, goos string) (map[string]file, erro
 		switch {
 		case inFolder:
 			files[folder] = file{source: path}
+		case path == "install.ps1" && goos != "windows":
 		case strings.HasPrefix(path, "internal/tools/release/"), slices.Contains([]string{".go", ".tmpl"}, filepath.Ext(path)):
 		default:
 			files[strings.NewReplacer(examplePaths...).Replace(path)] = file{source: path}

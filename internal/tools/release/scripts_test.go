@@ -73,7 +73,7 @@ func TestTheOrderOfTheInstallation(t *testing.T) {
 	for _, name := range []string{"hypervigil", "hypervigil-exporter", "hypervigil-receiver", "hypervigilctl"} {
 		noting(t, filepath.Join(dir, "archive", name+".exe"))
 	}
-	script, err := os.ReadFile("windows/install.ps1")
+	script, err := os.ReadFile("../../../install.ps1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,6 +150,29 @@ hypervigil service install --config.file=data/Hypervigil/hypervigil.yml --accoun
 	if err != nil || !strings.HasPrefix(got, "hypervigil serve --config.check ") ||
 		!strings.HasSuffix(got, change+strings.ReplaceAll(rights, "hypervigil-receiver", "hypervigil")) {
 		t.Errorf("a change to the one program: %v\n%s", err, got)
+	}
+}
+
+// TestInstallationFromTheSourceCode: "go build ./cmd/hypervigil" puts only one program beside the script.
+func TestInstallationFromTheSourceCode(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	noting(t, filepath.Join(dir, "icacls.exe"))
+	noting(t, filepath.Join(dir, "built", "hypervigil.exe"))
+	const script = `
+$null = New-Item -ItemType Directory $env:HOME/source, $env:ProgramData/Hypervigil
+Copy-Item ../../../install.ps1, ../../../*LICENSE* $env:HOME/source
+Set-Content $env:ProgramData/Hypervigil/hypervigil.yml 'standalone: true'
+try { & $env:HOME/source/install.ps1 } catch { Add-Content $env:CALLS "$_" }
+Copy-Item $env:HOME/built/hypervigil.exe $env:HOME/source
+& $env:HOME/source/install.ps1
+Add-Content $env:CALLS "installed: $((Get-ChildItem $env:ProgramFiles/Hypervigil).Name)"
+`
+	got, err := powershell(t, dir, windows, script)
+	for _, want := range []string{"go build ./cmd/hypervigil\n", "hypervigil service start\n", "installed: hypervigil.exe LICENSE"} {
+		if err != nil || !strings.Contains(got, want) {
+			t.Errorf("%v, want %q in:\n%s", err, want, got)
+		}
 	}
 }
 

@@ -4,7 +4,8 @@
 Installs or updates Hypervigil as a Windows service.
 
 .DESCRIPTION
-Run it as an administrator in the folder of the unpacked archive. With -Node, it first writes hypervigil.yml for that machine or its cluster,
+Run it as an administrator in the folder of the unpacked archive, or in that of the source code after "go build ./cmd/hypervigil".
+With -Node, it first writes hypervigil.yml for that machine or its cluster,
 unless the file exists. It checks the file, installs nothing if it has an error, and prints the error.
 
 If hypervigil.yml has "standalone: true", as with -Node, the script installs the one service hypervigil (-Account). Otherwise it installs
@@ -20,7 +21,7 @@ Each account may read the configuration's folder. The folders exporter, ledger a
 passwords, put those of operator and guest_operator into the folder receiver, so that the exporter cannot read them. The default folder is
 closed to everybody else. If you choose another one for -Config or -Ledger, restrict who can read it yourself.
 
-To update, unpack the new archive and run the script again. The services keep their accounts and flags, and start with
+To update, unpack or build the new version and run the script again. The services keep their accounts and flags, and start with
 Windows as new ones do.
 
 .EXAMPLE
@@ -55,6 +56,9 @@ function Stop-Program([string]$Name) {
     Wait-Process -Name $Name -Timeout 30 -ErrorAction SilentlyContinue
 }
 
+if (-not (Get-ChildItem -LiteralPath $PSScriptRoot -Filter 'hypervigil*.exe')) {
+    throw "hypervigil.exe is not in $PSScriptRoot. Build it in that folder: go build ./cmd/hypervigil"
+}
 if ($Node -and -not (Test-Path -LiteralPath $Config)) {
     $arguments = @('discover', "--node=$Node", "--out=$Config")
     if ($Credentials) { $arguments += "--credentials=$((Resolve-Path -LiteralPath $Credentials).ProviderPath)" }
@@ -130,5 +134,8 @@ foreach ($name in $names) {
     }
     Invoke-Program $program @('service', 'start')
 }
-if ($copy) { Copy-Item -LiteralPath (Join-Path $PSScriptRoot 'hypervigilctl.exe') -Destination $Programs -Force }
-Write-Output "Installed. hypervigilctl.exe is in $Programs. By default the console is at http://127.0.0.1:9878."
+foreach ($name in 'hypervigilctl.exe', 'LICENSE', 'THIRD-PARTY-LICENSES.txt') {
+    $path = Join-Path $PSScriptRoot $name
+    if ($copy -and (Test-Path -LiteralPath $path)) { Copy-Item -LiteralPath $path -Destination $Programs -Force }
+}
+Write-Output "Installed in $Programs. By default the console is at http://127.0.0.1:9878."
