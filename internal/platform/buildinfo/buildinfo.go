@@ -1,15 +1,23 @@
-// Package buildinfo completes the version of a program that was not built by the Makefile, but by "go install" or "go build". Call Complete
-// first in main: --version, the log and the metric build_info then have the version of the module.
+// Package buildinfo gives a program its version, however it was built. The file VERSION is the only source of that number. Call Complete
+// first in main, for --version, the log and the metric build_info.
 package buildinfo
 
 import (
 	"cmp"
+	_ "embed"
+	"regexp"
 	"runtime/debug"
 	"strings"
 	"time"
 
 	"github.com/prometheus/common/version"
 )
+
+//go:embed VERSION
+var versionFile string
+
+// Version returns the number of this release, such as 1.2.3.
+func Version() string { return strings.TrimSpace(versionFile) }
 
 // Complete sets the variables of prometheus/common/version that the linker's flags left empty.
 func Complete() {
@@ -20,17 +28,23 @@ func Complete() {
 	complete(info)
 }
 
-// complete sets the version, the branch and the date. It leaves the revision to prometheus/common/version, which reads vcs.revision and
-// vcs.modified itself.
 func complete(info *debug.BuildInfo) {
-	version.Version = cmp.Or(version.Version, moduleVersion(info.Main.Version))
+	version.Version = cmp.Or(version.Version, Version())
+	version.Revision = cmp.Or(version.Revision, downloadedRevision(info.Main))
 	version.Branch = cmp.Or(version.Branch, "unknown")
 	version.BuildDate = cmp.Or(version.BuildDate, commitDate(info.Settings), "unknown")
 }
 
-// moduleVersion returns the version without its v, as release tags have it. Go calls a build without version control "(devel)".
-func moduleVersion(v string) string {
-	return cmp.Or(strings.TrimPrefix(strings.Trim(v, "()"), "v"), "unknown")
+// commitSuffix is the end of the version that Go gives to a commit without a tag.
+var commitSuffix = regexp.MustCompile(`[0-9a-f]{12}$`)
+
+// downloadedRevision returns the commit or tag that "go install PATH@VERSION" has fetched. It is empty for a build in a clone, where
+// prometheus/common/version finds the commit itself.
+func downloadedRevision(module debug.Module) string {
+	if module.Sum == "" {
+		return ""
+	}
+	return cmp.Or(commitSuffix.FindString(module.Version), module.Version)
 }
 
 // commitDate returns the time of the commit in the format of the Makefile.

@@ -86,9 +86,9 @@ func TestReport(t *testing.T) {
 // TestCommit is that of the Makefile's build.
 func TestCommit(t *testing.T) {
 	t.Parallel()
-	for _, c := range [][3]string{{"1.0-3-gabc", "abc", "abc"}, {"1.0-3-gabc-dirty", "abc", "abc+"}, {"unknown", "unknown", "unknown"}} {
-		if got := commit(c[0], c[1]); got != c[2] {
-			t.Errorf("commit(%q, %q) = %q, want %q", c[0], c[1], got, c[2])
+	for _, c := range [][2]string{{"abc", "abc"}, {"abc-modified", "abc+"}, {"unknown", "unknown"}} {
+		if got := commit(c[0]); got != c[1] {
+			t.Errorf("commit(%q) = %q, want %q", c[0], got, c[1])
 		}
 	}
 }

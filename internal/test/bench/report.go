@@ -168,7 +168,7 @@ type report struct {
 // do not add up.
 func openReport(dir string) (*report, error) {
 	now := report{
-		Commit: commit(version.Version, version.Revision), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
+		Commit: commit(version.Revision), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
 		Cores: runtime.NumCPU(),
 	}
 	b, err := os.ReadFile(filepath.Join(dir, reportFile))
@@ -185,12 +185,7 @@ func openReport(dir string) (*report, error) {
 
 // commit is the revision from the Makefile, with a mark if the tree was changed. Go's build information is not used, because GOFLAGS or a
 // linked work tree can leave the revision out of it.
-func commit(described, revision string) string {
-	if strings.HasSuffix(described, "-dirty") {
-		return revision + "+"
-	}
-	return revision
-}
+func commit(revision string) string { return strings.Replace(revision, "-modified", "+", 1) }
 
 const reportFile = "report.json"
 

@@ -32,7 +32,7 @@ type release struct {
 
 func main() {
 	app := kingpin.New("release", "Build the archives and packages of a release.")
-	version := app.Flag("version", "Version of the programs, as git describes it.").Required().String()
+	version := app.Flag("version", "Version of the programs, such as 1.2.3.").Required().String()
 	unix := app.Flag("time", "The commit's time in Unix seconds. Every file gets it.").Required().Int64()
 	ldflags := app.Flag("ldflags", "Linker flags of the programs.").String()
 	out := app.Flag("out", "Folder to write to.").Default("build/release").String()

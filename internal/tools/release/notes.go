@@ -33,10 +33,7 @@ func notes(version string, files []string, changelog string) string {
 		}
 	}
 	const pages = "https://github.com/hypervigil/hypervigil/blob/"
-	tag := "main"
-	if released.MatchString(version) && !strings.Contains(version, "-") {
-		tag = "v" + version
-	}
+	tag := "v" + version
 	fmt.Fprintf(&b, "\n`SHA256SUMS` has the checksums. Continue with [the manual](%s%s/docs/README.md).\n\n%s\n", pages, tag,
 		relative.ReplaceAllString(newest(version, changelog), "]("+pages+tag+"/$1)"))
 	return b.String()

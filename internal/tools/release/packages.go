@@ -8,7 +8,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 )
 
@@ -50,27 +49,12 @@ func (r *release) install(ctx context.Context, path, format, arch string, archiv
 	if err != nil {
 		return err
 	}
-	env := []string{"ARCH=" + arch, "VERSION=" + packageVersion(r.version), fmt.Sprintf("SOURCE_DATE_EPOCH=%d", r.time.Unix())}
+	env := []string{"ARCH=" + arch, "VERSION=" + r.packageVersion(), fmt.Sprintf("SOURCE_DATE_EPOCH=%d", r.time.Unix())}
 	return run(ctx, dir, env, tool("NFPM", "nfpm"), "package", "--config", "package/nfpm.yaml", "--packager", format, "--target", target)
 }
 
-var (
-	released = regexp.MustCompile(`^[0-9]+\.`)
-	since    = regexp.MustCompile(`^([0-9]+-g|dirty)`) // what git adds behind a tag
-)
-
-// packageVersion is a version as Debian and RPM can order it: "0.1.0-3-g1c6346f", three commits after 0.1.0, is newer than that,
-// "0.2.0-rc.1" is older than 0.2.0, and a commit without a tag is older than any release.
-func packageVersion(version string) string {
-	if !released.MatchString(version) {
-		version = "0~" + version
-	}
-	first, rest, ok := strings.Cut(version, "-")
-	switch {
-	case !ok:
-		return version
-	case since.MatchString(rest):
-		return first + "+" + strings.ReplaceAll(rest, "-", ".")
-	}
-	return first + "~" + strings.ReplaceAll(rest, "-", ".")
+// packageVersion is the version for Debian and RPM. It ends with the time of the commit, so that a later commit is an update even if its
+// version is the same. With "~", a release candidate such as 0.4.0-rc.1 is older than its release.
+func (r *release) packageVersion() string {
+	return strings.ReplaceAll(r.version, "-", "~") + "+" + r.time.UTC().Format("20060102150405")
 }

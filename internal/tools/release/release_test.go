@@ -18,6 +18,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/setup/generate"
+	"github.com/hypervigil/hypervigil/internal/test/support/external"
 )
 
 // packed writes the archive of a platform with small files in the programs' places, and returns the folder of its files.
@@ -191,62 +192,31 @@ func TestPowerShellScripts(t *testing.T) {
 	}
 }
 
-func TestPackageVersionsAreInOrder(t *testing.T) {
-	t.Parallel()
-	for version, want := range map[string]string{
-		"0.1.0": "0.1.0", "0.1.0-3-g1c6346f": "0.1.0+3.g1c6346f", "0.1.0-3-g1c6346f-dirty": "0.1.0+3.g1c6346f.dirty", "1c6346f": "0~1c6346f",
-		"0.0.0-20261223034759-1c6346f01234": "0.0.0~20261223034759.1c6346f01234",
-		"0.2.0-rc.1":                        "0.2.0~rc.1", "0.2.0-rc.1-3-g1c6346f": "0.2.0~rc.1.3.g1c6346f", "0.2.0-dirty": "0.2.0+dirty",
-	} {
-		if got := packageVersion(version); got != want {
-			t.Errorf("packageVersion(%q) = %q, want %q", version, got, want)
-		}
-	}
-}
-
-// TestNewerCommitsHaveNewerVersions: apt refuses to update a package to an older version. Without a tag, only the time of the commit orders them.
+// TestNewerCommitsHaveNewerVersions: apt refuses to update a package to an older version.
 func TestNewerCommitsHaveNewerVersions(t *testing.T) {
 	t.Parallel()
-	dpkg, err := exec.LookPath("dpkg")
-	if err != nil {
-		t.Skip("no dpkg")
-	}
-	repository, makefile := t.TempDir(), "../../../Makefile"
-	version := func(at string, more ...string) string {
-		script := `set -e; git init -q . 2>/dev/null; git -c user.name=a -c user.email=a@a commit -q --allow-empty -m a; ` + strings.Join(more, " ")
-		c := exec.CommandContext(t.Context(), "sh", "-c", script+"\nmake -s -f \"$0\" -f - version <<'EOF'\nversion: ; @echo '$(VERSION)'\nEOF", absolute(t, makefile))
-		c.Dir, c.Env = repository, append(os.Environ(), "GIT_COMMITTER_DATE="+at, "GIT_CONFIG_GLOBAL=/dev/null", "TZ=Asia/Tokyo")
-		out, err := c.CombinedOutput()
+	dpkg, rpm := external.Need(t, "dpkg"), external.Need(t, "rpm")
+	version := func(number, committed string) string {
+		at, err := time.Parse(time.RFC3339, committed)
 		if err != nil {
-			t.Fatalf("%v\n%s", err, out)
+			t.Fatal(err)
 		}
-		return packageVersion(strings.TrimSpace(string(out)))
+		return (&release{version: number, time: at}).packageVersion()
 	}
 	order := []string{
-		"0~f000000", // of the first packages
-		version("2026-12-22T23:30:00Z"), version("2026-12-23T00:30:00+01:00"), version("2026-12-23T03:00:00Z"),
-		version("2026-12-24T03:00:00Z", "git tag v0.1.0"), version("2026-12-25T03:00:00Z"),
+		"0~f000000", "0.0.0~20261223034759.1c6346f01234", "0.2.0", "0.2.0+3.g1c6346f", // the forms of earlier packages
+		version("0.3.0", "2026-12-31T00:30:00+01:00"), version("0.3.0", "2026-12-30T23:30:01Z"), version("0.3.0", "2027-02-01T00:00:00Z"),
+		version("0.3.1", "2027-01-01T00:00:00Z"), version("0.10.0-rc.1", "2027-03-01T00:00:00Z"), version("0.10.0", "2027-03-01T00:00:00Z"),
 	}
-	if !strings.HasPrefix(order[1], "0.0.0~20261222233000.") {
-		t.Errorf("the first version is %s", order[1])
-	}
-	for n := range order[1:] {
-		if n == 1 { // the same second, written in another time zone
-			continue
+	for n, newer := range order[1:] {
+		if out, err := exec.CommandContext(t.Context(), dpkg, "--compare-versions", order[n], "lt", newer).CombinedOutput(); err != nil {
+			t.Errorf("dpkg: %s is not older than %s: %v %s", order[n], newer, err, out)
 		}
-		if out, err := exec.CommandContext(t.Context(), dpkg, "--compare-versions", order[n], "lt", order[n+1]).CombinedOutput(); err != nil {
-			t.Errorf("%s is not older than %s: %v %s", order[n], order[n+1], err, out)
+		compare := `%{lua:print(rpm.vercmp("` + order[n] + `", "` + newer + `"))}`
+		if out, err := exec.CommandContext(t.Context(), rpm, "--eval", compare).CombinedOutput(); string(out) != "-1\n" {
+			t.Errorf("rpm: %s is not older than %s: %v %s", order[n], newer, err, out)
 		}
 	}
-}
-
-func absolute(t *testing.T, path string) string {
-	t.Helper()
-	path, err := filepath.Abs(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
 }
 
 // TestPurgeTakesOurPartOutOfPrometheus: otherwise it reports for ever that Hypervigil is down. A file whose marks were damaged stays as it is.
