@@ -1,6 +1,8 @@
 package dependencies
 
 import (
+	"bytes"
+	"encoding/json"
 	"flag"
 	"maps"
 	"os"
@@ -9,33 +11,70 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 )
 
-var update = flag.Bool("update", false, "write the lists in testdata")
+var update = flag.Bool("update", false, "write the lists in testdata, and the licences")
 
-// linked returns the modules of each program, on Linux or on Windows.
+// listedPackage is a package as "go list" describes it.
+type listedPackage struct {
+	ImportPath string
+	DepOnly    bool // false for a program
+	Deps       []string
+	Module     struct{ Path, Version, Dir string }
+}
+
+func (p listedPackage) thirdParty() bool { return p.Module.Version != "" }
+
+var listOnce = sync.OnceValues(func() (all []listedPackage, _ error) {
+	for _, platform := range []string{"linux/amd64", "linux/arm64", "windows/amd64", "windows/arm64"} {
+		system, arch, _ := strings.Cut(platform, "/")
+		list := exec.Command("go", "list", "-deps", "-json=ImportPath,DepOnly,Deps,Module", "../../../cmd/...")
+		list.Env, list.Stderr = append(os.Environ(), "GOOS="+system, "GOARCH="+arch, "CGO_ENABLED=0"), os.Stderr
+		out, err := list.Output()
+		if err != nil {
+			return nil, err
+		}
+		for packages := json.NewDecoder(bytes.NewReader(out)); packages.More(); {
+			var p listedPackage
+			if err := packages.Decode(&p); err != nil {
+				return nil, err
+			}
+			all = append(all, p)
+		}
+	}
+	return all, nil
+})
+
+// linkedPackages returns the packages of the programs, for each platform of a release. A package comes after those that it imports.
+func linkedPackages(t *testing.T) []listedPackage {
+	t.Helper()
+	packages, err := listOnce()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return packages
+}
+
+// linked returns the modules of each program.
 func linked(t *testing.T) map[string][]string {
 	t.Helper()
 	modules := map[string][]string{}
-	for _, system := range []string{"linux", "windows"} {
-		list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f",
-			`{{if .Module}}{{.ImportPath}} {{.Module.Path}}{{if not .DepOnly}} {{join .Deps " "}}{{end}}{{end}}`, "../../../cmd/...")
-		list.Env, list.Stderr = append(os.Environ(), "GOOS="+system, "CGO_ENABLED=0"), os.Stderr
-		out, err := list.Output()
-		if err != nil {
-			t.Fatal(err)
+	moduleOf := map[string]string{}
+	for _, p := range linkedPackages(t) {
+		if p.thirdParty() {
+			moduleOf[p.ImportPath] = p.Module.Path
 		}
-		moduleOf := map[string]string{}
-		for line := range strings.Lines(string(out)) { // a package comes after those that it imports
-			fields := strings.Fields(line)
-			moduleOf[fields[0]] = fields[1]
-			for _, imported := range fields[2:] {
-				if m, program := moduleOf[imported], path.Base(fields[0]); m != "" && m != fields[1] {
-					modules[program] = append(modules[program], m)
-				}
+		if p.DepOnly {
+			continue
+		}
+		program := path.Base(p.ImportPath)
+		for _, imported := range p.Deps {
+			if module, ok := moduleOf[imported]; ok {
+				modules[program] = append(modules[program], module)
 			}
 		}
 	}
@@ -46,8 +85,7 @@ func linked(t *testing.T) map[string][]string {
 	return modules
 }
 
-func TestEachProgramLinksTheModulesOfItsList(t *testing.T) {
-	t.Parallel()
+func TestEachProgramLinksTheModulesOfItsList(t *testing.T) { // not parallel: other tests read what -update writes
 	modules := linked(t)
 	for _, program := range slices.Sorted(maps.Keys(modules)) {
 		file := filepath.Join("testdata", program+".txt")

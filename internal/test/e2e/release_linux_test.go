@@ -52,6 +52,18 @@ func debian(t *testing.T) string {
 	return own
 }
 
+// hasLicences checks that an installed system has the licences of the linked modules.
+func hasLicences(t *testing.T, root string) {
+	t.Helper()
+	command(t, nil, "cmp", "../../../THIRD-PARTY-LICENSES.txt", filepath.Join(root, "usr/share/hypervigil/THIRD-PARTY-LICENSES.txt"))
+}
+
+func TestTheDebianPackageHasTheLicences(t *testing.T) { // as below
+	root := t.TempDir()
+	command(t, nil, external.Need(t, "dpkg-deb"), "--extract", released(t, "*.deb"), root)
+	hasLicences(t, root)
+}
+
 // TestRPM installs and removes the package as Red Hat does, in a system that lacks only the packages that it needs.
 func TestRPM(t *testing.T) { // as below
 	if os.Geteuid() != 0 {
@@ -67,6 +79,7 @@ func TestRPM(t *testing.T) { // as below
 		command(t, nil, "chroot", root, name, "--version")
 	}
 	command(t, nil, "chroot", root, "hypervigil", "--version")
+	hasLicences(t, root)
 	rpm("--erase", "hypervigil")
 	for _, name := range []string{"usr/bin/hypervigilctl", "usr/share/hypervigil"} {
 		if _, err := os.Stat(filepath.Join(root, name)); !errors.Is(err, fs.ErrNotExist) {
@@ -94,6 +107,7 @@ func TestContainer(t *testing.T) { // as below
 		t.Errorf("it writes %q", out)
 	}
 	buildah("run", "--isolation=chroot", container, "--", "hypervigil", "serve", "--help")
+	hasLicences(t, buildah("mount", container))
 	buildah("rm", "--all")
 }
 

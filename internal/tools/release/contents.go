@@ -38,7 +38,7 @@ func (f file) read() ([]byte, error) {
 // folder linux beside this program.
 func tracked(ctx context.Context) ([]string, error) {
 	list := exec.CommandContext(ctx, "git", "ls-files", "-z", "--",
-		":(glob)*.md", "LICENSE", "install.ps1", "docs", "dashboards", "rules", "internal/tools/release")
+		":(glob)*.md", "LICENSE", "THIRD-PARTY-LICENSES.txt", "install.ps1", "docs", "dashboards", "rules", "internal/tools/release")
 	for n := 0; n < len(examplePaths); n += 2 {
 		list.Args = append(list.Args, examplePaths[n])
 	}

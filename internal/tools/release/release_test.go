@@ -112,7 +112,8 @@ func TestAnArchiveHoldsWhatAUserNeeds(t *testing.T) { // it changes the working 
 	} {
 		t.Run(goos, func(t *testing.T) {
 			_, names := packed(t, goos)
-			for _, name := range append(wanted, "LICENSE", "README.md", "hypervigil.example.yml", "docs/sql/permissions.sql") {
+			everywhere := []string{"LICENSE", "THIRD-PARTY-LICENSES.txt", "README.md", "hypervigil.example.yml", "docs/sql/permissions.sql"}
+			for _, name := range append(wanted, everywhere...) {
 				if _, ok := names[name]; !ok {
 					t.Errorf("%s is missing", name)
 				}

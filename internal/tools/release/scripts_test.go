@@ -169,7 +169,7 @@ Copy-Item $env:HOME/built/hypervigil.exe $env:HOME/source
 Add-Content $env:CALLS "installed: $((Get-ChildItem $env:ProgramFiles/Hypervigil).Name)"
 `
 	got, err := powershell(t, dir, windows, script)
-	for _, want := range []string{"go build ./cmd/hypervigil\n", "hypervigil service start\n", "installed: hypervigil.exe LICENSE"} {
+	for _, want := range []string{"go build ./cmd/hypervigil\n", "hypervigil service start\n", "installed: hypervigil.exe LICENSE THIRD-"} {
 		if err != nil || !strings.Contains(got, want) {
 			t.Errorf("%v, want %q in:\n%s", err, want, got)
 		}

@@ -27,6 +27,8 @@ contents:
   - {dst: /usr/share/doc/hypervigil, type: dir, file_info: {mode: 0755}}   # RPM removes only folders that are listed
   - {dst: /usr/share/hypervigil, type: dir, file_info: {mode: 0755}}
   - {src: ./LICENSE, dst: /usr/share/doc/hypervigil/copyright, file_info: {mode: 0644}}
+  # Not in /usr/share/doc, which minimal systems leave out.
+  - {src: ./THIRD-PARTY-LICENSES.txt, dst: /usr/share/hypervigil/THIRD-PARTY-LICENSES.txt, file_info: {mode: 0644}}
   - {src: ./README.md, dst: /usr/share/hypervigil/README.md, file_info: {mode: 0644}}
   - {src: ./CHANGELOG.md, dst: /usr/share/hypervigil/CHANGELOG.md, file_info: {mode: 0644}}
   - {src: ./BENCHMARKS.md, dst: /usr/share/hypervigil/BENCHMARKS.md, file_info: {mode: 0644}}
