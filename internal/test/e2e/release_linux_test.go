@@ -152,7 +152,7 @@ func TestGoInstall(t *testing.T) { // as above
 		!strings.Contains(mod, `"Exclude": null`) {
 		t.Error("go.mod has replace or exclude, with which \"go install\" of a version refuses it")
 	}
-	command(t, []string{"GOBIN=" + to, "GOPROXY=off", "GOWORK=off", "GOFLAGS=-trimpath"}, "go", "-C", clone, "install", "./cmd/...")
+	command(t, []string{"GOBIN=" + to, "GOPROXY=off", "GOWORK=off", "GOFLAGS=-trimpath"}, "go", "-C", clone, "install", "-ldflags=-w", "./cmd/...")
 	for _, name := range []string{"hypervigil", "hypervigil-exporter", "hypervigil-receiver", "hypervigilctl", "hypervigil-lab"} {
 		want := name + ", version " + buildinfo.Version() + " "
 		if out := command(t, nil, "sh", "-c", `"$0" --version 2>&1`, filepath.Join(to, name)); !strings.HasPrefix(out, want) {

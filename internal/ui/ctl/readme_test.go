@@ -37,7 +37,7 @@ func TestTheCommandsOfREADME(t *testing.T) {
 	served := false
 	for line := range strings.Lines(block) {
 		switch {
-		case strings.HasPrefix(line, "make test "): // CI has run it a moment ago
+		case strings.HasPrefix(line, "make test "): // CI runs each of its tests
 			if !strings.Contains(fileText(t, clone, ".ci/run"), "\nmake test ") {
 				t.Error("CI does not run README's make test")
 			}
