@@ -32,7 +32,7 @@ type actionAlerts struct {
 	history func() *history.Book    // nil before the first write
 	firing  func() *overview.Alerts // nil before the first reading
 	post    func(ctx context.Context, list []alertmanager.Notice) error
-	url     string // of the console, without a trailing slash; empty if there is none
+	url     func() string // of the console, without a trailing slash; empty if there is none
 	logger  log.Logger
 
 	nodePaged map[news.Node]time.Time // see news.Facts
@@ -49,7 +49,7 @@ func (a *actionAlerts) postDue(ctx context.Context) {
 	if !a.config().Receiver.ActionAlerts {
 		return
 	}
-	list := recoveryNotices(a.facts(time.Now()), a.url)
+	list := recoveryNotices(a.facts(time.Now()), a.url())
 	if len(list) == 0 {
 		return
 	}

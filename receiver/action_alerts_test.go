@@ -119,6 +119,7 @@ func TestAPageAboutANodeIsRememberedAfterItsEnd(t *testing.T) {
 	paged := time.Now()
 	firing := &overview.Alerts{At: paged, Firing: []overview.Alert{{VM: evidence.VM{Cluster: "hv"}, Node: "HV2", Name: "ClusterNodeDown"}}}
 	a := &actionAlerts{
+		url:   func() string { return "" },
 		state: func() *incident.State { return nil }, history: func() *history.Book { return nil },
 		firing: func() *overview.Alerts { return firing },
 	}
@@ -134,6 +135,7 @@ func TestActionAlertsArePostedOnlyIfSwitchedOn(t *testing.T) {
 	posts := 0
 	on := &config.Config{}
 	n := &actionAlerts{
+		url:    func() string { return "" },
 		config: func() *config.Config { return on },
 		state: func() *incident.State {
 			return recoveringState(time.Now().Add(-2*time.Minute), func(*incident.Incident) {})

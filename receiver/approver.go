@@ -7,8 +7,8 @@ import (
 	"errors"
 	"net/http"
 	"net/netip"
-	"slices"
 
+	"github.com/hypervigil/hypervigil/internal/platform/webguard"
 	"github.com/hypervigil/hypervigil/internal/ui/console"
 )
 
@@ -18,8 +18,17 @@ var errNoCredentials = errors.New("no credential of an approver: send your token
 
 // approver finds out which of receiver.approvers sent a request: by token, or by a client certificate or a user that the web
 // listener has verified. Configuration and tokens are read again for each request. The webhook's token does not count.
+// The password of an operator in console.yml counts as a token.
 func (r *Receiver) approver(request *http.Request) (string, error) {
-	approvers := r.configuration().Receiver.Approvers
+	cfg := r.configuration()
+	person := cfg.Console().PersonWith(request.Header.Get(console.ApprovalHeader))
+	if person != "" {
+		return person, nil
+	}
+	approvers := cfg.Receiver.Approvers
+	if len(approvers) == 0 && len(cfg.SignIns) > 0 {
+		return "", errors.New("this needs your password: sign in to the console, or pass a file with the password as --token-file")
+	}
 	if len(approvers) == 0 {
 		return "", errors.New("approvals are not configured: hypervigil.yml has no receiver.approvers")
 	}
@@ -51,9 +60,6 @@ func (r *Receiver) approver(request *http.Request) (string, error) {
 	return name, nil
 }
 
-// proxyHeaders are the headers by which a proxy shows that it passes on the requests of others.
-var proxyHeaders = []string{"Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-Ip"}
-
 // trusted reports whether the web listener has verified the sender of a request, or the request comes from this machine without a proxy.
 func (r *Receiver) trusted(request *http.Request) bool {
 	if certificateName(request) != "" || r.webUser(request) != "" {
@@ -63,8 +69,7 @@ func (r *Receiver) trusted(request *http.Request) bool {
 	if err != nil || !from.Addr().Unmap().IsLoopback() {
 		return false
 	}
-	proxied := slices.ContainsFunc(proxyHeaders, func(name string) bool { return request.Header.Get(name) != "" })
-	return !proxied
+	return !webguard.Proxied(request)
 }
 
 // certificateName is the common name of the client certificate that the listener has verified; empty if there is none.
@@ -77,6 +82,9 @@ func certificateName(r *http.Request) string {
 
 // webUser is the user whose password the web listener has verified; empty if it verifies none.
 func (r *Receiver) webUser(request *http.Request) string {
+	if console.IsGated(request) { // the shared console does not know --web.config.file, so nobody has verified this user
+		return ""
+	}
 	if r.options.WebUsers == nil || !r.options.WebUsers() {
 		return ""
 	}

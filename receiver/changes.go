@@ -2,7 +2,6 @@ package receiver
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/go-kit/log/level"
@@ -72,7 +71,7 @@ func (r *Receiver) announceChanges(ctx context.Context) {
 }
 
 func (r *Receiver) changeNotices(now time.Time) (list []alertmanager.Notice) {
-	console := strings.TrimSuffix(r.options.URL, "/")
+	console := r.consoleURL()
 	for _, message := range news.Changes(overview.Changes(r.configuration(), r.discovery(), now)) {
 		notice := alertmanager.Notice{
 			Labels: map[string]string{

@@ -51,7 +51,7 @@ func (r *Receiver) openEtcd(cfg *config.Config) error {
 			"members", strings.Join(old, ", "))
 	}
 	r.standby = console.Standby(console.Options{
-		Leader: r.leader, Reload: r.requests.Request, ReloadNotes: r.lastReloadNotes, Gatherer: o.Registry,
+		Leader: r.leader, Reload: r.requests.Request, Reloaded: r.lastReload, Gatherer: o.Registry,
 		Logger: log.With(o.Logger, "component", "console"), Hosts: o.Hosts, URL: o.URL, Installation: o.installation(),
 	})
 	r.candidate, err = leader.New(leader.Options{

@@ -23,6 +23,7 @@ func (o Options) installation() installation.Installation {
 // post sends the receiver's own alerts and notices to Alertmanager, with links and commands that work for their readers.
 func (r *Receiver) post(ctx context.Context, list []alertmanager.Notice) error {
 	site := r.options.installation().WithApprovers(r.configuration())
+	site.Console = r.consoleURL()
 	fitted := make([]alertmanager.Notice, len(list))
 	for n, notice := range list {
 		fitted[n] = fitNotice(notice, site)

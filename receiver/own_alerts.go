@@ -32,7 +32,7 @@ type ownAlerts struct {
 	state    func() *incident.State
 	delivery func() overview.Delivery
 	post     func(ctx context.Context, list []alertmanager.Notice) error
-	url      string // of the console, without a trailing slash
+	url      func() string // of the console, without a trailing slash
 	logger   log.Logger
 
 	failed bool // the last post failed, which was logged
@@ -40,7 +40,7 @@ type ownAlerts struct {
 
 // raise posts the alerts that are due, and ends the others. firing is what Alertmanager has.
 func (o *ownAlerts) raise(ctx context.Context, firing []alertmanager.Firing) {
-	list := ownNotices(o.state(), o.delivery(), firing, o.url, time.Now())
+	list := ownNotices(o.state(), o.delivery(), firing, o.url(), time.Now())
 	if len(list) == 0 {
 		return
 	}

@@ -81,7 +81,7 @@ type Receiver struct {
 	config    atomic.Pointer[config.Config]
 
 	refusedReload atomic.Pointer[overview.RefusedReload] // nil if the last one succeeded
-	reloadNotes   atomic.Pointer[[]string]               // what the last one did not reach
+	reloaded      atomic.Pointer[reload.Result]          // of the last one that succeeded
 
 	reloadOK   prometheus.Gauge
 	reloadTime prometheus.Gauge
@@ -259,8 +259,7 @@ func (r *Receiver) Reload() error {
 	defer r.reloading.Unlock()
 	cfg, changed, err := r.loadAndApply()
 	if err != nil {
-		r.reloadOK.Set(0)
-		r.refusedReload.Store(&overview.RefusedReload{At: time.Now().UTC(), Error: display.Cut(err.Error(), maxReloadError)})
+		r.MarkRefused(err)
 		return err
 	}
 	if t := r.term.Load(); t != nil && !changed {
@@ -287,14 +286,14 @@ func (r *Receiver) loadAndApply() (cfg *config.Config, changed bool, err error) 
 		return nil, false, err
 	}
 	changed = !cfg.Same(r.configuration())
-	var notes []string
+	var result reload.Result
 	if changed {
-		notes = r.notApplied(cfg)
+		result = r.describeReload(cfg)
 		if err := r.replace(cfg); err != nil {
 			return nil, false, err
 		}
 	}
-	r.noteReload(notes)
+	r.noteReload(result)
 	err = applyToOthers()
 	return cfg, changed, err
 }
@@ -339,6 +338,12 @@ func (r *Receiver) logWarnings(cfg *config.Config) {
 	for _, w := range cfg.Warnings() {
 		level.Warn(r.options.Logger).Log("msg", "configuration", "warning", w)
 	}
+}
+
+// MarkRefused shows in the console and in the metrics that a configuration is not in use, until a reload succeeds.
+func (r *Receiver) MarkRefused(why error) {
+	r.reloadOK.Set(0)
+	r.refusedReload.Store(&overview.RefusedReload{At: time.Now().UTC(), Error: display.Cut(why.Error(), maxReloadError)})
 }
 
 func (r *Receiver) markReloadSuccessful() {

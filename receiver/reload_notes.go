@@ -2,10 +2,13 @@ package receiver
 
 import (
 	"reflect"
+	"slices"
 
 	"github.com/go-kit/log/level"
 
 	"github.com/hypervigil/hypervigil/internal/config"
+	"github.com/hypervigil/hypervigil/internal/platform/reload"
+	"github.com/hypervigil/hypervigil/internal/setup/installation"
 )
 
 // notApplied lists, in sentences, what a reload with this configuration does not reach.
@@ -36,13 +39,28 @@ func generatedFileNotes(old, next *config.Config) (notes []string) {
 	return notes
 }
 
-// noteReload logs the notes of a reload, and keeps them for its answer.
-func (r *Receiver) noteReload(notes []string) {
-	for _, note := range notes {
-		level.Warn(r.options.Logger).Log("msg", "configuration does not apply everywhere yet", "detail", note)
+// describeReload says what a reload with a changed configuration does.
+func (r *Receiver) describeReload(next *config.Config) reload.Result {
+	old := r.configuration()
+	known := old.Warnings()
+	warnings := slices.DeleteFunc(next.Warnings(), func(warning string) bool { return slices.Contains(known, warning) })
+	if !next.Standalone {
+		warnings = append(warnings, "only this receiver was reloaded; reload the exporter and any other receiver too")
 	}
-	r.reloadNotes.Store(&notes)
+	return reload.Result{Changes: next.Differences(old), Notes: r.notApplied(next), Warnings: warnings}
 }
 
-// lastReloadNotes may only be called after a reload.
-func (r *Receiver) lastReloadNotes() []string { return *r.reloadNotes.Load() }
+// noteReload logs the result of a reload, and keeps it for the answer.
+func (r *Receiver) noteReload(result reload.Result) {
+	result.File = installation.Absolute(r.options.ConfigFile)
+	for _, change := range result.Changes {
+		level.Info(r.options.Logger).Log("msg", "setting changed", "change", change)
+	}
+	for _, note := range result.Notes {
+		level.Warn(r.options.Logger).Log("msg", "configuration does not apply everywhere yet", "detail", note)
+	}
+	r.reloaded.Store(&result)
+}
+
+// lastReload may only be called after a reload.
+func (r *Receiver) lastReload() reload.Result { return *r.reloaded.Load() }

@@ -32,6 +32,7 @@ func leadWeekly(t *testing.T, to *alertmanager.Client, at string, lasts time.Dur
 	s := incident.New(cfg, time.Now())
 	state := func() *incident.State { return &s }
 	w := &weekly{
+		url:   func() string { return "" },
 		state: state, post: to.Post, logger: log.NewNopLogger(),
 		history: func() *history.Book { return &history.Book{Head: history.Head{Until: time.Now()}} },
 		view:    func(now time.Time) overview.Overview { return overview.Of(&s, now) },

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -41,6 +40,7 @@ type term struct {
 	separate     *separateChannels
 	maintenance  *maintenance.Keeper
 	preflight    *preflight.Runner
+	console      *console.Handler
 	web          http.Handler
 	first        []incident.Effect // the effects of restoring the state, which the driver carries out first
 	headFile     incident.HeadFile // the file beside the ledger, as it was when the term began; see ledger_loss.go
@@ -72,9 +72,8 @@ func (r *Receiver) newTerm(epoch uint64) (*term, error) {
 		state: t.driver.measured, store: r.store, commit: t.commit, logger: log.With(o.Logger, "component", "availability"),
 		firing: func() *overview.Alerts { return t.alerts.newest.Load() },
 	}
-	consoleURL := strings.TrimSuffix(o.URL, "/")
 	own := &ownAlerts{
-		state: t.shown, delivery: t.delivery, post: r.post, url: consoleURL, logger: log.With(o.Logger, "component", "alerts"),
+		state: t.shown, delivery: t.delivery, post: r.post, url: r.consoleURL, logger: log.With(o.Logger, "component", "alerts"),
 	}
 	t.alerts = &alerts{read: r.gateway.alerts, raise: func(ctx context.Context, firing []alertmanager.Firing) {
 		own.raise(ctx, firing)
@@ -83,23 +82,23 @@ func (r *Receiver) newTerm(epoch uint64) (*term, error) {
 	t.heartbeat.justResumed = t.alerts.signs.justResumed
 	t.actionAlerts = &actionAlerts{
 		config: r.configuration, state: t.driver.state.Load, history: t.availability.written.Load, firing: t.alerts.newest.Load,
-		post: r.post, url: consoleURL, logger: log.With(o.Logger, "component", "news"),
+		post: r.post, url: r.consoleURL, logger: log.With(o.Logger, "component", "news"),
 	}
 	t.weekly = &weekly{
-		state: t.driver.state.Load, history: t.availability.written.Load, post: r.post, url: consoleURL, logger: t.actionAlerts.logger,
+		state: t.driver.state.Load, history: t.availability.written.Load, post: r.post, url: r.consoleURL, logger: t.actionAlerts.logger,
 		view: func(now time.Time) overview.Overview {
 			return overview.View(t.shown(), t.process(), t.alerts.newest.Load(), now)
 		},
 	}
 	t.maintenance = maintenance.NewKeeper(maintenance.Options{
-		State: t.driver.state.Load, Alertmanagers: silences{r}, URL: strings.TrimSuffix(o.URL, "/"),
+		State: t.driver.state.Load, Alertmanagers: silences{r}, URL: r.consoleURL,
 		Logger: log.With(o.Logger, "component", "maintenance"), OtherMutes: endMutes,
 	})
 	t.preflight = preflight.NewRunner(t.checkSetup)
-	t.web, err = console.New(console.Options{
+	t.console, err = console.New(console.Options{
 		State: t.shown, Alerts: t.alerts.newest.Load, Take: t.driver.take, Reload: r.requests.Request, Gatherer: o.Registry,
 		Recording: t.recorder.copyTo, Preflight: t.preflight, Silences: silences{r}, History: t.availability.read,
-		Muting: t.maintenance, Process: t.process, Retry: r.retry, ReloadNotes: r.lastReloadNotes,
+		Muting: t.maintenance, Process: t.process, Retry: r.retry, Reloaded: r.lastReload,
 		Approver: r.approver, Trusted: r.trusted, Denied: m.denied.Inc, List: r.store.List, Leader: r.leader, HandOver: t.handOver,
 		Logger: log.With(o.Logger, "component", "console"), Hosts: o.Hosts, URL: o.URL, Grafana: o.Grafana,
 		Installation: o.installation(),
@@ -107,7 +106,7 @@ func (r *Receiver) newTerm(epoch uint64) (*term, error) {
 	if err != nil {
 		return nil, errors.Join(err, t.close())
 	}
-	t.web = t.alerts.signs.observeScrapes(t.web)
+	t.web = t.alerts.signs.observeScrapes(t.console)
 	return t, nil
 }
 
@@ -182,6 +181,7 @@ func (t *term) run(ctx context.Context) error {
 	work.Go(func() { t.actionAlerts.run(ctx) })
 	work.Go(func() { t.weekly.run(ctx) })
 	work.Go(func() { t.receiver.announceChanges(ctx) })
+	work.Go(func() { t.receiver.watchCertificate(ctx) })
 	work.Go(func() { t.alerts.run(ctx) })
 	work.Go(func() { t.alerts.signs.watchGaps(ctx) })
 	work.Go(func() { t.maintenance.Run(ctx) })

@@ -35,7 +35,7 @@ type weekly struct {
 	history func() *history.Book // nil before the first write
 	view    func(now time.Time) overview.Overview
 	post    func(ctx context.Context, list []alertmanager.Notice) error
-	url     string // of the console, without a trailing slash; empty if there is none
+	url     func() string // of the console, without a trailing slash; empty if there is none
 	logger  log.Logger
 
 	failed bool // the last post failed, which was logged
@@ -58,10 +58,10 @@ func (w *weekly) postDue(ctx context.Context) {
 			"week": week.To.UTC().Format(time.RFC3339),
 		},
 		Annotations: map[string]string{"summary": text.Summary, "description": text.Description},
-		StartsAt:    week.To, EndsAt: week.To.Add(weeklyLifetime), URL: w.url,
+		StartsAt:    week.To, EndsAt: week.To.Add(weeklyLifetime), URL: w.url(),
 	}
-	if w.url != "" {
-		notice.Annotations["console_url"] = w.url
+	if w.url() != "" {
+		notice.Annotations["console_url"] = w.url()
 	}
 	ctx, cancel := context.WithTimeout(ctx, actionAlertsTimeout)
 	defer cancel()

@@ -12,6 +12,9 @@ const (
 // AlertmanagerFailing is the alert of a rule that takes the place of ChannelFailing for the channels of a separate Alertmanager.
 const AlertmanagerFailing = "HypervigilAlertmanagerFailing"
 
+// CertificateExpires has a rule for the certificates of targets. The receiver raises it for that of the shared console.
+const CertificateExpires = "HypervigilCertificateExpires"
+
 // The notices of the receiver. They link to the console, and have no runbooks.
 const (
 	Acted            = "HypervigilActed"

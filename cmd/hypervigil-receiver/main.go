@@ -22,6 +22,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/platform/buildinfo"
 	"github.com/hypervigil/hypervigil/internal/platform/daemon"
+	"github.com/hypervigil/hypervigil/internal/platform/webguard"
 	"github.com/hypervigil/hypervigil/receiver"
 )
 
@@ -75,7 +76,7 @@ func serve(ctx context.Context, run *daemon.Run, webhook string, options receive
 	group.Go(func() error { return r.Run(ctx) })
 	group.Go(func() error { return r.ServeWebhook(ctx, webhook) })
 	run.Serve(ctx, group, daemon.Web{
-		Handler: r.Web(), HeaderTimeout: receiver.HeaderTimeout, Reload: r.Reload,
+		Handler: webguard.Below(options.URL, r.Web()), HeaderTimeout: receiver.HeaderTimeout, Reload: r.Reload,
 		Stop: (*http.Server).Close,
 	})
 	return errors.Join(group.Wait(), r.Close())

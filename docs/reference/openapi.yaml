@@ -428,7 +428,10 @@ paths:
     post: &reload
       summary: Read hypervigil.yml again.
       responses:
-        "200": {description: Reloaded. Further lines name what the new configuration does not reach yet.}
+        "200":
+          description: >-
+            Reloaded. Further lines name what the new configuration does not reach yet. A request that accepts
+            application/vnd.hypervigil.reload+json gets JSON with file, changes, notes and warnings, or with refused.
         default: {$ref: "#/components/responses/Error"}
     put: *reload
   /metrics:

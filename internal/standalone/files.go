@@ -55,6 +55,7 @@ func (o Options) generate(cfg *config.Config, inner *pipe) (f files, err error) 
 		return f, errors.New(`this file is for hypervigil-exporter and hypervigil-receiver; to run it with this program, add the line ` +
 			`"standalone: true", and remove receiver.alertmanagers, receiver.prometheus and receiver.webhook`)
 	}
+	o.URL = cfg.ConsoleURL(o.URL)
 	console, err := o.linkedConsole()
 	if err != nil {
 		return f, err
@@ -105,7 +106,7 @@ func Check(file string) (warnings []string, err error) {
 	}
 	o.Standalone = &receiver.Standalone{URL: o.innerURL(), Dialer: inner}
 	warnings, err = o.Options.Check()
-	return warnings, errors.Join(err, f.alertmanager.Check(cfg))
+	return warnings, errors.Join(err, f.alertmanager.Check(cfg), cfg.CheckConsole())
 }
 
 // CheckNotify checks what Prometheus and Alertmanager get from a configuration. It reads no secrets.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,7 +16,17 @@ import (
 )
 
 // Cluster says where the first start begins to read. Credentials and CAFile are paths, and may be empty.
-type Cluster struct{ Node, Credentials, CAFile string }
+type Cluster struct {
+	Node, Credentials, CAFile string
+	// Terminal gets the progress for an operator who does not see the log. It may be nil.
+	Terminal io.Writer
+}
+
+func (c Cluster) say(text string) {
+	if c.Terminal != nil {
+		fmt.Fprintln(c.Terminal, display.Line(text))
+	}
+}
 
 // Discover writes hypervigil.yml for a machine, in the mode observe. An existing file stays as it is, so that the same command starts the
 // program again.
@@ -23,8 +34,9 @@ func Discover(ctx context.Context, o Options, c Cluster) error {
 	_, err := os.Stat(o.ConfigFile)
 	if !errors.Is(err, fs.ErrNotExist) {
 		if c.Node != "" {
-			o.Slog.Info("configuration exists, so the name is ignored", "config", o.ConfigFile,
-				"to_add_it", "hypervigil discover --update "+display.Shell(o.ConfigFile)+" --add "+display.Shell(c.Node)+" --write")
+			add := "hypervigil discover --update " + display.Shell(o.ConfigFile) + " --add " + display.Shell(c.Node) + " --write"
+			o.Slog.Info("configuration exists, so the name is ignored", "config", o.ConfigFile, "to_add_it", add)
+			c.say("The configuration exists. If it lacks this machine, run: " + add)
 		}
 		return err // nil if the file exists
 	}
@@ -48,6 +60,7 @@ func Discover(ctx context.Context, o Options, c Cluster) error {
 	}
 	start.Memory = filepath.Join(dataDir, "rejected.json")
 	o.Slog.Info("looking for SQL Servers", "machine", c.Node)
+	c.say("Looking for SQL Servers through " + c.Node + " ...")
 	text, facts, err := discover.New(ctx, start, credentials)
 	if err != nil {
 		return err
@@ -56,5 +69,6 @@ func Discover(ctx context.Context, o Options, c Cluster) error {
 		return err
 	}
 	o.Slog.Info("configuration written; nothing is changed on the machines", "config", file, "found", facts.Summary())
+	c.say("Found " + facts.Summary())
 	return nil
 }

@@ -151,9 +151,14 @@ type running struct {
 
 func start(t *testing.T, file string) *running {
 	t.Helper()
+	return startAt(t, file, "http://console.example")
+}
+
+func startAt(t *testing.T, file, externalURL string) *running {
+	t.Helper()
 	lines, web := &inbox{}, httptest.NewUnstartedServer(nil)
 	o := Options{Speed: rules.Fast, Slog: slog.New(slog.NewTextHandler(lines, nil))}
-	o.ConfigFile, o.Logger, o.URL = file, level.NewFilter(log.NewLogfmtLogger(lines), level.AllowInfo()), "http://console.example"
+	o.ConfigFile, o.Logger, o.URL = file, level.NewFilter(log.NewLogfmtLogger(lines), level.AllowInfo()), externalURL
 	p, err := New(o)
 	check(t, err)
 	ctx, cancel := context.WithCancel(context.Background())

@@ -103,7 +103,7 @@ func TestAConsoleOnLoopbackGetsNoLinks(t *testing.T) {
 				t.Errorf("%s got no command for the runbook:\n%s", channel, text)
 			}
 		}
-		if report := v.get("/api/v1/preflight"); !strings.Contains(report, "--web.external-url") {
+		if report := v.get("/api/v1/preflight"); !strings.Contains(report, "hypervigil console share") {
 			t.Errorf("preflight does not say how to get links:\n%s", report)
 		}
 	})

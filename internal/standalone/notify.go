@@ -11,6 +11,7 @@ import (
 	client "github.com/hypervigil/hypervigil/internal/alerting/alertmanager"
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/setup/generate"
+	"github.com/hypervigil/hypervigil/internal/setup/installation"
 	"github.com/hypervigil/hypervigil/internal/standalone/delivery"
 	"github.com/hypervigil/hypervigil/internal/standalone/outbox"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
@@ -24,6 +25,11 @@ func TestNotify(ctx context.Context, cfg *config.Config) ([]ctl.Delivery, error)
 		return nil, err
 	}
 	people, news := client.TestNotices(cfg, time.Now())
+	console := cfg.ConsoleURL("")
+	if installation.Reachable(console) {
+		people.Annotations[installation.ConsoleURL] = console
+		news.Annotations[installation.ConsoleURL] = console
+	}
 	notices := map[string]client.Notice{generate.PeopleReceiver: people, generate.NewsReceiver: news}
 	ctx, cancel := context.WithTimeout(ctx, outbox.AttemptTimeout)
 	defer cancel()

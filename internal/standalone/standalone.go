@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -50,8 +51,11 @@ type Options struct {
 	Speed rules.Speed
 	// Listener is the URL of the web listener, of which only the port counts. It may be empty.
 	Listener string
+	// WebGuarded reports whether the web listener itself verifies everyone who connects. Nil: it does not.
+	WebGuarded func() bool
 
-	mailAccounts *mail.Accounts // nil if nothing has to outlast a reload
+	listen       func(network, address string) (net.Listener, error) // for the shared console; nil means net.Listen
+	mailAccounts *mail.Accounts                                      // nil if nothing has to outlast a reload
 }
 
 // Program is safe for concurrent use.
@@ -68,6 +72,8 @@ type Program struct {
 	applying       sync.Mutex // held while files are applied
 	outbox         *outbox.Outbox
 	store          *history.Store
+	shared         *sharedConsole
+	sharingErr     error // why the console was not shared at the start
 	discovery      *discovery
 	stateSaver     *stateSaver
 	metrics        *metrics
@@ -128,6 +134,7 @@ func New(o Options) (_ *Program, err error) {
 	if err := p.restore(); err != nil {
 		return nil, err
 	}
+	p.shareConsole(cfg)
 	return p, nil
 }
 
@@ -301,7 +308,10 @@ func (p *Program) prepare(cfg *config.Config) (apply func() error, err error) {
 	if _, err := exporter.Check(p.options.ConfigFile); err != nil {
 		return nil, err
 	}
-	return func() error { return errors.Join(p.exporter.Reload(), p.apply(f)) }, nil
+	if err := p.shared.check(cfg); err != nil {
+		return nil, err
+	}
+	return func() error { return errors.Join(p.exporter.Reload(), p.apply(f), p.shared.apply(cfg)) }, nil
 }
 
 // Close releases what New opened. Run must have returned.

@@ -13,6 +13,11 @@ const webhookPath = "/webhook"
 // Web is the handler of the web listener: the console, and below it the other parts, which can only be read. docs/guides/security.md lists
 // the routes.
 func (p *Program) Web() http.Handler {
+	return webguard.Below(p.options.URL, p.closeSideDoor(p.allRoutes()))
+}
+
+// allRoutes asks for no sign-in.
+func (p *Program) allRoutes() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", p.console())
 	for route, handler := range p.routes() {

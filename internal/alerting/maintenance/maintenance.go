@@ -37,7 +37,7 @@ type Alertmanagers interface {
 type Options struct {
 	State         func() *incident.State
 	Alertmanagers Alertmanagers
-	URL           string // of the console, without a trailing slash
+	URL           func() string // of the console, without a trailing slash; it may be nil
 	Logger        log.Logger
 	// OtherMutes lists the receiver's further silences. The Keeper sets them too, because it ends each silence that it does not want.
 	OtherMutes func(*incident.State, time.Time) []alertmanager.Mute
@@ -112,7 +112,11 @@ func (k *Keeper) Failure() error {
 
 // post sends the messages that are due. It logs only the first of a series of failures.
 func (k *Keeper) post(ctx context.Context) {
-	list := Messages(k.State(), k.URL, time.Now())
+	console := ""
+	if k.URL != nil {
+		console = k.URL()
+	}
+	list := Messages(k.State(), console, time.Now())
 	if len(list) == 0 {
 		return
 	}

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"github.com/go-kit/log/level"
@@ -29,6 +31,8 @@ type Web struct {
 	HeaderTimeout time.Duration
 	// Reload reads the configuration again. If it fails, the old configuration stays in use.
 	Reload func() error
+	// Listening is called when the listener has its port. It may be nil.
+	Listening func()
 	// Stop stops the server and the program's own work. It is called after the ctx of Serve has ended.
 	Stop func(*http.Server) error
 }
@@ -43,11 +47,23 @@ func (w Web) reload() (err error) {
 	return w.Reload()
 }
 
+// NewServer returns a server with the limits of a web listener.
+func NewServer(handler http.Handler, headerTimeout time.Duration, logger *slog.Logger) *http.Server {
+	return &http.Server{
+		Handler: withBodyTimeout(handler), ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
+		ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelWarn),
+	}
+}
+
 // Serve runs the web listener and handles reloads, in the group, until the group's ctx ends. It reports the program as started.
 func (r *Run) Serve(ctx context.Context, group *errgroup.Group, w Web) {
-	server := &http.Server{
-		Handler: withBodyTimeout(w.Handler), ReadHeaderTimeout: w.HeaderTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
-		ErrorLog: slog.NewLogLogger(r.slogger.Handler(), slog.LevelWarn),
+	server := NewServer(w.Handler, w.HeaderTimeout, r.slogger)
+	if w.Listening != nil {
+		listening := sync.OnceFunc(w.Listening)
+		server.BaseContext = func(net.Listener) context.Context { // the only sign that exporter-toolkit has got its port
+			listening()
+			return context.Background()
+		}
 	}
 	group.Go(func() error {
 		if err := web.ListenAndServe(server, r.toolkit, r.slogger); !errors.Is(err, http.ErrServerClosed) {

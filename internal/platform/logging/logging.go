@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/go-kit/log"
@@ -68,5 +69,21 @@ func (f Flags) newLoggers(bare log.Logger) (log.Logger, *slog.Logger) {
 		lowest.Set(slog.LevelInfo) // impossible: the flag accepts only valid levels
 	}
 	filtered := level.NewFilter(bare, level.Allow(level.ParseDefault(*f.level, level.InfoValue())))
-	return log.With(filtered, "ts", log.DefaultTimestampUTC, "caller", log.DefaultCaller), slog.New(sloggokit.NewGoKitHandler(bare, &lowest))
+	logger := log.With(filtered, timeKey, log.DefaultTimestampUTC, "caller", log.DefaultCaller)
+	return logger, slog.New(sloggokit.NewGoKitHandler(withOurTime(bare), &lowest))
+}
+
+const timeKey = "ts"
+
+// withOurTime gives the time of a slog record the key and the zone that all other lines have.
+func withOurTime(next log.Logger) log.Logger {
+	return log.LoggerFunc(func(keyvals ...any) error {
+		for i := 0; i+1 < len(keyvals); i += 2 {
+			at, isTime := keyvals[i+1].(time.Time)
+			if isTime && keyvals[i] == slog.TimeKey {
+				return next.Log(slices.Concat(keyvals[:i], []any{timeKey, at.UTC()}, keyvals[i+2:])...)
+			}
+		}
+		return next.Log(keyvals...)
+	})
 }

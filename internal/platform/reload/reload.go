@@ -40,3 +40,15 @@ func (r *Requests) Request() error {
 	})
 	return err
 }
+
+// ResultType is the header Accept with which a request gets a Result, and not text.
+const ResultType = "application/vnd.hypervigil.reload+json"
+
+// Result is what a reload did. It has no secrets.
+type Result struct {
+	File     string   `json:"file,omitempty"`
+	Refused  string   `json:"refused,omitempty"` // why the old configuration stays in use
+	Changes  []string `json:"changes,omitempty"`
+	Notes    []string `json:"notes,omitempty"`    // what the reload did not reach
+	Warnings []string `json:"warnings,omitempty"` // only those that are new
+}

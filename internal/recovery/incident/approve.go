@@ -183,7 +183,7 @@ func (st *stepper) unapprovable(i *Incident, e Approved) (reason, why string) {
 	earlier := i.approval()
 	alreadyApproved := earlier != nil && earlier.Plan == e.Plan
 	switch {
-	case !slices.Contains(st.approvers(), e.By):
+	case !slices.Contains(st.s.Config.ApproverNames(), e.By):
 		return "not_an_approver", fmt.Sprintf("%q is not in receiver.approvers", e.By)
 	case alreadyApproved && !earlier.Used.IsZero():
 		return "used", "this plan was already approved by " + earlier.By + " and started; an approval can be used only once"
@@ -198,15 +198,6 @@ func (st *stepper) unapprovable(i *Incident, e Approved) (reason, why string) {
 			display.Clock(i.Offer.Expires, st.now))
 	}
 	return "", ""
-}
-
-// approvers lists who may approve.
-func (st *stepper) approvers() []string {
-	var names []string
-	for _, a := range st.s.Config.Receiver.Approvers {
-		names = append(names, a.Name)
-	}
-	return names
 }
 
 // endApproval voids the unused approval if the verdicts say that an approval is still missing: it has expired, or no longer fits the plan.

@@ -92,7 +92,7 @@ func (st *stepper) subjectOf(e Requested) (subject evidence.Subject, why string)
 	case !slices.Contains(ManualRungsOn(vm.RunsOn), e.Rung):
 		possible := rungNames(ManualRungsOn(vm.RunsOn))
 		return subject, fmt.Sprintf("%q is not an action that you can start by hand; use one of %s", e.Rung, possible)
-	case !slices.Contains(st.approvers(), e.By):
+	case !slices.Contains(st.s.Config.ApproverNames(), e.By):
 		return subject, fmt.Sprintf("%q is not in receiver.approvers", e.By)
 	case strings.TrimSpace(e.Reason) == "":
 		return subject, "a reason is required, so that others know why"

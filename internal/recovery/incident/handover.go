@@ -105,7 +105,7 @@ func (st *stepper) whyDeclineRejection(i *Incident, e Rejected) string {
 	switch {
 	case i == nil:
 		return fmt.Sprintf("incident %q does not exist", e.Incident)
-	case !slices.Contains(st.approvers(), e.By):
+	case !slices.Contains(st.s.Config.ApproverNames(), e.By):
 		return fmt.Sprintf("%q is not in receiver.approvers", e.By)
 	case i.Rejected != nil && i.Rejected.Plan == e.Plan:
 		return fmt.Sprintf("%s has already rejected this plan, at %s", i.Rejected.By, display.Clock(i.Rejected.At, st.now))
@@ -130,7 +130,7 @@ func (st *stepper) takenOver(e TakenOver) {
 	switch {
 	case !ok:
 		why = fmt.Sprintf("incident %q does not exist", e.Incident)
-	case !slices.Contains(st.approvers(), e.By):
+	case !slices.Contains(st.s.Config.ApproverNames(), e.By):
 		why = fmt.Sprintf("%q is not in receiver.approvers", e.By)
 	case i.TakenOver != nil:
 		why = fmt.Sprintf("%s has already taken over this incident, at %s", i.TakenOver.By, display.Clock(i.TakenOver.At, st.now))
@@ -163,7 +163,7 @@ func (st *stepper) handedBack(e HandedBack) {
 	switch {
 	case !ok:
 		why = fmt.Sprintf("incident %q does not exist", e.Incident)
-	case !slices.Contains(st.approvers(), e.By):
+	case !slices.Contains(st.s.Config.ApproverNames(), e.By):
 		why = fmt.Sprintf("%q is not in receiver.approvers", e.By)
 	default:
 		why = i.KeepsTakeover()

@@ -115,7 +115,7 @@ func (st *stepper) addOtherVMs(in *guard.Input, i *Incident) {
 
 // addOperators adds what operators have decided: approvals, pauses, a rejection and takeovers.
 func (st *stepper) addOperators(in *guard.Input, i *Incident) {
-	in.Approvers = st.approvers()
+	in.Approvers = st.s.Config.ApproverNames()
 	if a := i.approval(); a != nil {
 		in.Approval = a.Approval
 	}

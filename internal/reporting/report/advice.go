@@ -219,7 +219,7 @@ func configLines(cfg *config.Config, advice []Advice) string {
 		return warnings
 	}
 	text := "receiver:\n  policies:\n" + b.String() + warnings
-	if len(cfg.Receiver.Approvers) == 0 && slices.ContainsFunc(advice, func(a Advice) bool { return a.Verdict == AskFirst }) {
+	if len(cfg.ApproverNames()) == 0 && slices.ContainsFunc(advice, func(a Advice) bool { return a.Verdict == AskFirst }) {
 		text += "# Only receiver.approvers can approve a proposed action, and there are none yet.\n"
 	}
 	for _, c := range cfg.Clusters {

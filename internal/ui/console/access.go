@@ -34,7 +34,9 @@ func (c *console) deny(keyvals ...any) {
 // authorizeRelease authorizes a request that allows actions again, and returns the name of the approver. If no approvers are configured, it
 // accepts requests that the listener trusts, and the name is empty. request names the request in the log.
 func (c *console) authorizeRelease(r *http.Request, request string) (string, *problem) {
-	if len(c.State().Config.Receiver.Approvers) > 0 {
+	_, err := c.Approver(r)
+	signedIn := err == nil && len(c.State().Config.SignIns) > 0
+	if signedIn || len(c.State().Config.Receiver.Approvers) > 0 {
 		return c.requireApprover(r, request)
 	}
 	if c.trustedWithoutApprovers(r) {

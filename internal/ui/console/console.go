@@ -24,6 +24,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"golang.org/x/time/rate"
 
+	"github.com/hypervigil/hypervigil/internal/platform/reload"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 	"github.com/hypervigil/hypervigil/internal/reporting/history"
 	"github.com/hypervigil/hypervigil/internal/reporting/overview"
@@ -44,8 +45,8 @@ type Options struct {
 	Take     func(context.Context, incident.Event) error
 	Reload   func() error                        // reloads the configuration, all or nothing
 	Approver func(*http.Request) (string, error) // the approver who sent a request, by token or certificate (G23)
-	// ReloadNotes lists what the last reload did not reach. It may be missing.
-	ReloadNotes func() []string
+	// Reloaded returns what the last successful reload did. It may be missing.
+	Reloaded func() reload.Result
 	// Trusted reports whether a request comes from the receiver's own machine, or from someone whom the web listener has verified. They may
 	// end a pause and allow recovery again if there are no approvers. Nil: nobody may.
 	Trusted func(*http.Request) bool
@@ -106,7 +107,7 @@ func newConsole(o Options) *console {
 }
 
 // New returns the handler of the web listener.
-func New(o Options) (http.Handler, error) {
+func New(o Options) (*Handler, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
@@ -135,7 +136,7 @@ func New(o Options) (http.Handler, error) {
 	mux.HandleFunc("POST /-/reload", c.reload)
 	mux.HandleFunc("PUT /-/reload", c.reload)
 	mux.Handle("GET /metrics", promhttp.HandlerFor(o.Gatherer, promhttp.HandlerOpts{}))
-	return c.protect(c.announceApprovers(mux)), nil
+	return &Handler{Handler: c.protect(c.announceApprovers(mux)), console: c}, nil
 }
 
 // addPages adds the pages and the forms that every console has.
@@ -184,10 +185,10 @@ func (c *console) addAPI(mux *http.ServeMux) {
 
 // requireOwnHost rejects write requests under a name that is not ours. An attacker's page can have its own name resolve to a loopback
 // address and so lead a browser on this machine here (DNS rebinding). The browser then sends the page's name, and the
-// cross-origin check sees only one origin.
+// cross-origin check sees only one origin. Behind the sign-in any name will do, because such a page has no session.
 func (c *console) requireOwnHost(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !onlyReads(r) && !c.isOwnHost(r.Host) {
+		if !onlyReads(r) && !IsGated(r) && !c.isOwnHost(r.Host) {
 			refuse(w, http.StatusMisdirectedRequest, "%q is not a name of this receiver; use its IP address, or start it with --web.external-url",
 				r.Host)
 			return
@@ -220,17 +221,27 @@ func (c *console) ready(w http.ResponseWriter, _ *http.Request) {
 	fmt.Fprintln(w, "ready")
 }
 
-func (c *console) reload(w http.ResponseWriter, _ *http.Request) {
+func (c *console) reload(w http.ResponseWriter, r *http.Request) {
+	wantsResult := r.Header.Get("Accept") == reload.ResultType
 	if err := c.Reload(); err != nil {
 		level.Error(c.Logger).Log("msg", "configuration not reloaded, old one stays in use", "err", err)
+		if wantsResult {
+			answer(w, http.StatusInternalServerError, reload.Result{Refused: err.Error()})
+			return
+		}
 		refuse(w, http.StatusInternalServerError, "configuration not reloaded, the old one stays in use: %v", err)
 		return
 	}
-	fmt.Fprintln(w, "reloaded")
-	if c.ReloadNotes == nil {
+	var result reload.Result
+	if c.Reloaded != nil {
+		result = c.Reloaded()
+	}
+	if wantsResult {
+		answer(w, http.StatusOK, result)
 		return
 	}
-	for _, note := range c.ReloadNotes() {
+	fmt.Fprintln(w, "reloaded")
+	for _, note := range result.Notes {
 		fmt.Fprintln(w, note)
 	}
 }

@@ -22,8 +22,7 @@ func (c *console) form(request string, do func(r *http.Request, by string) (back
 		}
 		by, p := c.requireApprover(r, request)
 		if p != nil {
-			c.message(w, r, p.code, "Nothing was done", "you are not signed in, or your session has ended. Sign in and try again",
-				"/login?next="+url.QueryEscape(formPage(r)))
+			c.sessionEnded(w, r, p.code)
 			return
 		}
 		back, p := do(r, by)
@@ -33,6 +32,12 @@ func (c *console) form(request string, do func(r *http.Request, by string) (back
 		}
 		http.Redirect(w, r, back, http.StatusSeeOther)
 	}
+}
+
+// sessionEnded answers a form of someone who is not signed in.
+func (c *console) sessionEnded(w http.ResponseWriter, r *http.Request, code int) {
+	c.message(w, r, code, "Nothing was done", "you are not signed in, or your session has ended. Sign in and try again",
+		"/login?next="+url.QueryEscape(formPage(r)))
 }
 
 // formPage is the page with the form.

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
+	"strings"
 
 	"github.com/hypervigil/hypervigil/internal/platform/webguard"
 )
@@ -11,7 +13,19 @@ import (
 // protect puts the checks that all routes share before them.
 func (c *console) protect(routes http.Handler) http.Handler {
 	limited := webguard.RefuseEmbedding(webguard.LimitSize(limitTime(routes)))
-	return c.requireOwnHost(http.NewCrossOriginProtection().Handler(limited))
+	origins := http.NewCrossOriginProtection()
+	// A proxy may replace the header Host, which then differs from the origin of the console's own forms.
+	_ = origins.AddTrustedOrigin(c.origin()) // without a URL, there is nothing to add
+	return c.requireOwnHost(origins.Handler(limited))
+}
+
+// origin returns the scheme and the host of Options.URL.
+func (c *console) origin() string {
+	external, err := url.Parse(c.URL)
+	if err != nil {
+		return ""
+	}
+	return external.Scheme + "://" + strings.ToLower(external.Host)
 }
 
 // limitTime limits the time of the requests that only read. A download takes as long as its size needs, and a change has a deadline for

@@ -224,11 +224,7 @@ func (p *incidentPage) describePlan(s *incident.State, now time.Time) {
 			p.Wanted = append(p.Wanted, "Needed because "+strings.TrimSuffix(v.Detail, ".")+".")
 		}
 	}
-	var names []string
-	for _, a := range s.Config.Receiver.Approvers {
-		names = append(names, a.Name)
-	}
-	p.Approvers = strings.Join(names, ", ")
+	p.Approvers = strings.Join(s.Config.ApproverNames(), ", ")
 }
 
 // client names who is connected to SQL Server; empty if that is not known. Host and program are optional.
@@ -313,7 +309,7 @@ func (p *incidentPage) listSteps(state *incident.State, now time.Time) {
 func (p *incidentPage) stepOf(state *incident.State, l overview.Line, now time.Time) step {
 	s := step{At: l.At, Now: now, Event: overview.Upper(l.Word), Detail: overview.Upper(l.Detail), Mark: plainMark(l.State)}
 	beginsWith := func(name string) bool { return strings.HasPrefix(l.Detail, name+" ") }
-	namesApprover := slices.ContainsFunc(state.Config.Receiver.Approvers, func(a *config.Approver) bool { return beginsWith(a.Name) })
+	namesApprover := slices.ContainsFunc(state.Config.ApproverNames(), beginsWith)
 	if namesApprover || beginsWith(p.What()) {
 		s.Detail = l.Detail // a name keeps its case
 	}

@@ -130,6 +130,9 @@ func (c *console) user(r *http.Request) string {
 type loginPage struct {
 	frame
 	CanSignIn, Wrong bool
+	Shares           bool // this program has the command "console share"
+	Gated            bool // nothing can be read without a sign-in
+	Passwords        bool // console.yml has people
 	Name, Next, Idle string
 	Ends             time.Time
 }
@@ -137,7 +140,8 @@ type loginPage struct {
 func (c *console) loginPage(r *http.Request, next string) loginPage {
 	p := loginPage{
 		frame: c.frame(r, "login", overview.Headline{Title: "Sign in", State: overview.Unknown}),
-		Next:  localPath(next), Idle: overview.WholeSeconds(sessionIdle), CanSignIn: len(c.State().Config.Receiver.Approvers) > 0,
+		Next:  localPath(next), Idle: overview.WholeSeconds(sessionIdle), CanSignIn: len(c.State().Config.ApproverNames()) > 0,
+		Shares: c.State().Config.Standalone, Gated: IsGated(r), Passwords: len(c.State().Config.SignIns) > 0,
 	}
 	if found, ok := c.sessions.of(r); ok {
 		p.Ends = found.began.Add(sessionDuration)
@@ -180,6 +184,10 @@ func (c *console) ownerOfToken(r *http.Request, token string) (string, bool) {
 	if token == "" {
 		return "", false
 	}
+	if IsGated(r) {
+		person := c.personWith(token)
+		return person, person != ""
+	}
 	by, err := c.Approver(withToken(r, token))
 	return by, err == nil && by != ""
 }
@@ -187,9 +195,9 @@ func (c *console) ownerOfToken(r *http.Request, token string) (string, bool) {
 // approverNamed returns the configured name of an approver, or "unknown": people sometimes type the token into the field for the name,
 // and a token must not get into the log.
 func (c *console) approverNamed(name string) string {
-	for _, a := range c.State().Config.Receiver.Approvers {
-		if strings.EqualFold(a.Name, name) {
-			return a.Name
+	for _, listed := range c.State().Config.ApproverNames() {
+		if strings.EqualFold(listed, name) {
+			return listed
 		}
 	}
 	return "unknown"
@@ -202,12 +210,15 @@ func (c *console) signOut(w http.ResponseWriter, r *http.Request) {
 }
 
 // cookie returns the cookie of a session. It is marked Secure if the browser uses TLS. Behind a proxy that ends TLS, only
-// --web.external-url shows that.
+// --web.external-url or the origin of the form shows that.
 func (c *console) cookie(r *http.Request, value string, duration time.Duration) *http.Cookie {
-	external, err := url.Parse(c.URL)
-	behindTLSProxy := err == nil && external.Scheme == "https" && strings.EqualFold(external.Host, r.Host)
+	behindTLSProxy := strings.EqualFold(c.origin(), "https://"+r.Host) || strings.HasPrefix(r.Header.Get("Origin"), "https://")
+	sameSite := http.SameSiteStrictMode
+	if IsGated(r) { // otherwise each link in a message would ask for the password again
+		sameSite = http.SameSiteLaxMode
+	}
 	return &http.Cookie{
-		Name: sessionCookie, Value: value, Path: "/", MaxAge: int(duration.Seconds()), HttpOnly: true, SameSite: http.SameSiteStrictMode,
+		Name: sessionCookie, Value: value, Path: "/", MaxAge: int(duration.Seconds()), HttpOnly: true, SameSite: sameSite,
 		Secure: r.TLS != nil || behindTLSProxy,
 	}
 }

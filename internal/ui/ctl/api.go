@@ -82,6 +82,7 @@ func checkRedirect(r *http.Request, via []*http.Request) error {
 type refusal struct {
 	code int
 	text string
+	body []byte
 }
 
 func (r *refusal) Error() string { return r.text }
@@ -129,13 +130,17 @@ func (a *api) request(ctx context.Context, method string, body any, path ...stri
 	for i, p := range path {
 		path[i] = url.PathEscape(p)
 	}
-	address := a.base.JoinPath(append([]string{"api", "v1"}, path...)...)
+	return a.send(ctx, method, a.base.JoinPath(append([]string{"api", "v1"}, path...)...), content)
+}
+
+// send is request for any address. content is JSON, or nil.
+func (a *api) send(ctx context.Context, method string, address *url.URL, content io.Reader) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, address.String(), content)
 	if err != nil {
 		return nil, err
 	}
 	maps.Copy(req.Header, a.header)
-	if body != nil {
+	if content != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
 	resp, err := a.client.Do(req)
@@ -152,7 +157,7 @@ func (a *api) request(ctx context.Context, method string, body any, path ...stri
 		return nil, fmt.Errorf("the receiver's response is larger than %d MiB", maxAnswer>>20)
 	}
 	if resp.StatusCode/100 != 2 {
-		return nil, &refusal{code: resp.StatusCode, text: fmt.Sprintf("the receiver answered %s: %s", resp.Status, complaint(out))}
+		return nil, &refusal{code: resp.StatusCode, body: out, text: fmt.Sprintf("the receiver answered %s: %s", resp.Status, complaint(out))}
 	}
 	return out, nil
 }

@@ -66,9 +66,15 @@ func (p Program) commandLine(ctx context.Context, receiver *connection, stdout, 
 	l.topic(onCall, "Mute alerts for a time", func() { l.addSilences(ctx) })
 	l.topic(onCall, "Review a month's outages and actions", func() { l.addReport(ctx) })
 	l.topic(setUp, "Write or update hypervigil.yml", func() { l.addDiscover(ctx) })
-	l.topic(setUp, "Check hypervigil.yml", l.addConfig)
+	l.topic(setUp, "Check hypervigil.yml, and apply it", func() {
+		l.addConfig()
+		l.addReload(ctx)
+	})
 	l.topic(setUp, "Write permission scripts, Prometheus' files", l.addGenerate)
-	l.topic(setUp, "Create the token of an approver", l.addToken)
+	l.topic(setUp, "Share the console, and add approvers", func() {
+		l.addConsole(ctx)
+		l.addToken()
+	})
 	l.topic(setUp, "Send a test message", func() { l.addNotify(ctx) })
 	l.topic(setUp, "Complete commands with the Tab key", l.addCompletion)
 	l.topic(advanced, "Measure a recovery on your cluster", func() { l.addDrill(ctx) })

@@ -55,6 +55,10 @@ func (l *commandLine) addConfig() {
 				return err
 			}
 		}
+		err = cfg.CheckConsole()
+		if err != nil && !errors.Is(err, fs.ErrPermission) { // only the program's user may read these files
+			return err
+		}
 		for _, w := range cfg.Warnings() {
 			fmt.Fprintln(l.stderr, "warning: "+w)
 		}

@@ -17,6 +17,13 @@ import (
 // It is compiled only when needed, because that takes 2 MB.
 const approverName = `^[\p{L}\p{N}][\p{L}\p{N}._@-]{0,63}$`
 
+func checkPersonName(name string) error {
+	if !regexp.MustCompile(approverName).MatchString(name) {
+		return usageError{fmt.Errorf("invalid name %q: use up to 64 letters, digits and . _ @ -", name)}
+	}
+	return nil
+}
+
 // addToken adds "token".
 func (l *commandLine) addToken() {
 	c := l.app.Command("token", "Create the personal token of an approver, and print the entry for receiver.approvers. The token is "+
@@ -25,8 +32,8 @@ func (l *commandLine) addToken() {
 	file := configFlag(c).String()
 	examples(c, "token ada")
 	l.run[c.FullCommand()] = func() error {
-		if !regexp.MustCompile(approverName).MatchString(*name) {
-			return usageError{fmt.Errorf("invalid name %q: use up to 64 letters, digits and . _ @ -", *name)}
+		if err := checkPersonName(*name); err != nil {
+			return err
 		}
 		if _, err := os.Stat(*file); err != nil {
 			return fmt.Errorf("find the configuration: %w; name it with --config", err)

@@ -119,6 +119,7 @@ const shown = new Map(parts(document).map((p) => [p.id, p.outerHTML]));
 async function update() {
   try {
     const answer = await fetch(location.href, { headers: { "X-Hypervigil-Update": "1" }, signal: AbortSignal.timeout(4000) });
+    if (answer.status === 401) return location.reload(); // the session has ended, so this leads to the sign-in
     if (answer.status >= 500) throw new Error(answer.status);
     const next = new DOMParser().parseFromString(await answer.text(), "text/html");
     for (const part of parts(next)) {

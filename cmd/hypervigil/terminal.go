@@ -1,0 +1,22 @@
+package main
+
+import (
+	"os"
+	"slices"
+	"strings"
+
+	"golang.org/x/term"
+
+	"github.com/hypervigil/hypervigil/internal/platform/logging"
+)
+
+// divertedLog returns the log for an operator who watches a terminal. It is nil for a service, a pipe, and anyone who sets a flag of the log.
+func divertedLog(args []string) *logging.Diverted {
+	wantsLog := slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--log.") })
+	if wantsLog || !isTerminal(os.Stdout) || !isTerminal(os.Stderr) {
+		return nil
+	}
+	return &logging.Diverted{Terminal: os.Stderr}
+}
+
+func isTerminal(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }
