@@ -36,6 +36,10 @@ func TestTheFirstDayDoesNotLookBroken(t *testing.T) {
 		v.within(3*time.Minute, "healthy", func() bool { o := v.overview(); return o.AllHealthy() })
 
 		must(v.lab.Inject(model.Request{Fault: model.ServiceCrash, VM: "SQL02"}))
+		v.within(3*time.Minute, "healed, and still watched", func() bool { return v.overview().Headline.Title == "SQL02 is healthy again" })
+		if page := v.get("/"); !strings.Contains(page, `id="blocked" class="fold" open`) {
+			v.t.Errorf("the reason for the hold is folded:\n%s", page)
+		}
 		v.within(8*time.Minute, "the incident is closed", func() bool { return len(v.overview().Healed) > 0 })
 		says("SQL02: the last action on this VM", "waits on purpose")
 	})

@@ -52,13 +52,35 @@ func PlanOutOfReach(i *incident.Incident) bool {
 	return !windowsAnswers && (login == dial.TCPTimeout || login == dial.Unreachable)
 }
 
-// processGone reports whether the offered plan ends a process that its service no longer has. The incident must have a snapshot.
+// processGone reports whether the offered plan ends a process that its service no longer has.
 func processGone(i *incident.Incident) bool {
+	if i.Offer == nil || len(i.Snapshots) == 0 {
+		return false
+	}
 	service := i.Snapshots[len(i.Snapshots)-1].Service
-	if i.Offer == nil || !service.Known() {
+	if !service.Known() {
 		return false
 	}
 	return slices.ContainsFunc(i.Offer.Commands, func(c remedy.Command) bool { return c.PID != 0 && c.PID != service.Value.ProcessID })
+}
+
+// PlanOutOfReach reports whether the overview has found the plan of an incident out of reach. Commands ask this, because they lack the
+// reports of the hosts.
+func (o *Overview) PlanOutOfReach(id string) bool {
+	outOfReach := func(a Affected) bool { return a.Incident == id && a.PlanOutOfReach }
+	return slices.ContainsFunc(o.Causes, func(c Cause) bool { return slices.ContainsFunc(c.Affected, outOfReach) })
+}
+
+// WithoutPlan returns the description of an incident whose plan is out of reach.
+func (c Cause) WithoutPlan(i *incident.Incident) Cause {
+	c.PlanOutOfReach = true
+	if c.State == NeedsApproval {
+		c.State = Blocked
+	}
+	if i.Offer != nil {
+		c.Text = whyOutOfReach(i)
+	}
+	return c
 }
 
 // whyOutOfReach says why an offered plan is no longer shown.

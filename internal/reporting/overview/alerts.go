@@ -182,6 +182,19 @@ func (o *Overview) Add(alerts Alerts) {
 	o.markUnreliable(&alerts)
 	o.evaluateGroups(&alerts)
 	o.Headline = alerts.headline(o.machineFirst(&alerts), o.At, o.followed(), o.suspectLocations())
+	if o.Headline.NeedsOperator && o.Headline.Incident != "" {
+		o.Headline.mention(alsoUrgent(o.Calling()))
+	}
+}
+
+// alsoUrgent names the first calling alert that has no card of its own; empty if there is none. On a phone, the list of alerts is far
+// below the incidents.
+func alsoUrgent(calling []Alert) string {
+	calling = slices.DeleteFunc(calling, func(a Alert) bool { return a.Incident != "" || a.Channel != "" })
+	if len(calling) == 0 {
+		return ""
+	}
+	return "Also urgent: " + calling[0].Title() + "." + otherAlertsBelow(len(calling)-1)
 }
 
 // followed are the locations with a fault that Hypervigil or an operator deals with, or did until a moment ago.

@@ -1,6 +1,9 @@
 package overview
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // Channel is a way to people, such as one mailbox or one chat. The heartbeat service counts as one.
 type Channel struct {
@@ -20,6 +23,17 @@ type Channel struct {
 	Waiting int `json:"waiting"`
 	// ReportedByRule is set for a failing channel of a separate Alertmanager. The alert of a rule pages for it already.
 	ReportedByRule bool `json:"-"`
+}
+
+// Label is the name with what the channel gets. One mailbox often gets both pages and news.
+func (c Channel) Label() string {
+	switch {
+	case c.Pages:
+		return c.Name + " (pages)"
+	case strings.HasPrefix(c.Field, "notify.news"):
+		return c.Name + " (news)"
+	}
+	return c.Name
 }
 
 // Delivery says whether messages reach people.

@@ -146,7 +146,7 @@ func (c *Cluster) summarize() {
 	}
 	if c.Storage.State == Degraded {
 		c.State = Degraded
-		problems = append(problems, "a shared volume is almost full")
+		problems = append(problems, "a shared volume is low on space")
 	}
 	for _, v := range c.Volumes {
 		if v.State != Healthy {

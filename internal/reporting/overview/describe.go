@@ -34,27 +34,33 @@ func describe(s *incident.State, key causeKey, group []fault, now time.Time) Cau
 		OnlyReports:    onlyReports(first.Incident),
 		Next:           Next(first.Incident, now),
 		Back:           first.HealthyAt.UTC(),
-		PlanOutOfReach: first.planOutOfReach,
 		overtaken:      first.overtaken,
 		lostMeanwhile:  first.lostMeanwhile,
 		titleSaysState: first.state == Stopped && stoppedOnPurpose(first.Incident),
 	}
-	if c.PlanOutOfReach && first.Offer != nil {
-		c.Text = whyOutOfReach(first.Incident)
+	if first.planOutOfReach {
+		c = c.WithoutPlan(first.Incident)
 	}
 	c.AcknowledgedBy, c.Note = acknowledged(first.Incident)
 	vms := map[evidence.VM]bool{}
 	for _, f := range group {
 		vms[f.VM] = true
-		c.Affected = append(c.Affected, affected(f.Incident, f.state))
-		if f.OpenedAt.Before(c.Since) {
+		one := affected(f.Incident, f.state)
+		one.PlanOutOfReach = f.planOutOfReach
+		c.Affected = append(c.Affected, one)
+		datesTheCause := !first.nodeDead || f.Fault == first.Fault // an earlier hang does not say since when a node is down
+		if datesTheCause && f.OpenedAt.Before(c.Since) {
 			c.Since = f.OpenedAt.UTC()
 		}
 	}
 	if len(vms) > 1 {
 		c.Title = sharedTitle(key, len(vms)) + uplinkNote(first.Incident)
 		c.titleSaysState = false
-		if key.kind == stormCause { // the title has the reason
+		lasts := slices.ContainsFunc(group, func(f fault) bool { return !f.repaired() })
+		if !lasts {
+			c.Title = repairedTitle(key, len(vms))
+		}
+		if lasts && key.kind == stormCause { // the title has the reason
 			c.Text = "There may be a common cause, so Hypervigil waits until fewer VMs fail, and then for at least 5 min (safety check G17)."
 		}
 		c.Text = countByState(group) + " " + c.Text
@@ -79,6 +85,16 @@ func sharedTitle(key causeKey, vms int) string {
 		return fmt.Sprintf(c.Several, many, key.cluster, key.of)
 	}
 	return "Many VMs in " + key.cluster + " fail at once" // the text has their number
+}
+
+// repairedTitle replaces sharedTitle when all VMs are healthy again. It does not say how their node is now.
+func repairedTitle(key causeKey, vms int) string {
+	many := display.Plural(vms, "VM")
+	class, _ := guard.ClassOf(evidence.Fault(key.kind))
+	if class.NodeLost {
+		return many + " are back after the loss of node " + key.of
+	}
+	return many + " in " + key.cluster + " are healthy again"
 }
 
 // countByState says how many incidents of a cause are in which state.
@@ -173,6 +189,8 @@ func (f fault) describe() string {
 	switch {
 	case f.repaired():
 		return "healthy again"
+	case awaitsFirstLogin(f.Incident):
+		return "started again, " + word
 	case c.Symptom == "" || faultOver(f.Incident) || f.state == Stopped:
 		return word
 	}
@@ -266,7 +284,9 @@ func Text(s *incident.State, i *incident.Incident) string {
 		did := Phrase(last.Rung, what, i.VM.Name, last.Command.To).Did
 		return fmt.Sprintf("Hypervigil %s. %s was healthy %s after the alert.", did, What(s, i), WholeSeconds(i.HealthyAt.Sub(i.OpenedAt)))
 	case healthyButWatched(i):
-		return What(s, i) + " is healthy again. Hypervigil still watches it before it closes the incident."
+		return completedAction(i, what) + What(s, i) + " is healthy again. The incident stays open for a while, in case the fault returns."
+	case awaitsFirstLogin(i):
+		return "SQL Server has started again, and does not accept Hypervigil's account yet. That is usual after a boot."
 	case i.Phase == incident.Proposed && i.Offer != nil:
 		p := Phrase(i.Offer.Rung, what, i.VM.Name, destination(i.Offer.Commands))
 		return fmt.Sprintf("Hypervigil proposes to %s.", p.Do)
@@ -287,6 +307,18 @@ func Text(s *incident.State, i *incident.Incident) string {
 		}
 	}
 	return reason(i)
+}
+
+// completedAction says what Hypervigil did, as the beginning of a text. It is empty unless the last command has had its effect.
+func completedAction(i *incident.Incident, what string) string {
+	if len(i.Commands) == 0 {
+		return ""
+	}
+	last := i.Commands[len(i.Commands)-1]
+	if last.State != incident.Verified || last.Issued.IsZero() {
+		return ""
+	}
+	return "Hypervigil " + Phrase(last.Rung, what, i.VM.Name, last.Command.To).Did + ". "
 }
 
 // manualDestination is the destination of an action by hand, if it has one.

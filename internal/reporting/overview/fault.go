@@ -194,6 +194,15 @@ func acceptsLogins(i *incident.Incident) bool {
 	return false
 }
 
+// awaitsFirstLogin reports whether SQL Server has started again while Hypervigil checked or waited, and may still look for its domain.
+func awaitsFirstLogin(i *incident.Incident) bool {
+	beforeAction := i.Phase == incident.Waiting || i.Phase == incident.Confirming
+	if !beforeAction || len(i.Snapshots) == 0 {
+		return false
+	}
+	return i.Snapshots[len(i.Snapshots)-1].Login.Value.AccountUnverified()
+}
+
 // outcome is what became of a VM that lost its node, if other nodes see that node running.
 // It is empty if the node is down, or if nothing was read.
 type outcome string

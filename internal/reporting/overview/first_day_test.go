@@ -132,7 +132,7 @@ func TestASlowBootGetsTimeToReachItsDomain(t *testing.T) {
 			a.Login = loginAt(now, evidence.Login{Reason: dial.Other, ErrorNumber: 18452})
 			a.Up = now.Add(-away)
 		})
-		if h := overview.Of(w.State, now).Headline; h.NeedsOperator != want {
+		if h := overview.Of(w.State, now).Headline; h.NeedsOperator != want || strings.HasSuffix(h.Title, "has just started") == want {
 			t.Errorf("after %s: %+v, want a call: %t", away, h, want)
 		}
 	}

@@ -74,6 +74,11 @@ func (h Hypervigil) ledgerHeadline(title string) Headline {
 // operatorHeadline is about the faults that need an operator. needing is their number.
 func (o *Overview) operatorHeadline(needing int, unreported *Headline) Headline {
 	first := o.Causes[0]
+	for _, c := range o.Causes { // a lost node matters, whichever fault it has overtaken
+		if first.lostMeanwhile == "" && c.lostMeanwhile != "" {
+			first.lostMeanwhile = c.Affected[0].Name + " does not answer: " + c.lostMeanwhile
+		}
+	}
 	h := first.headline(o.others())
 	h.NeedsOperator = true
 	if needing > 1 {
@@ -89,6 +94,12 @@ func (o *Overview) operatorHeadline(needing int, unreported *Headline) Headline 
 		h.Repeats.TextBesideCause = besides
 	}
 	return h
+}
+
+// mention adds a sentence to a headline about an incident.
+func (h *Headline) mention(sentence string) {
+	h.Text = addSentence(h.Text, sentence)
+	h.Repeats.TextBesideCause = addSentence(h.Repeats.TextBesideCause, sentence)
 }
 
 // clusterDownHeadline always calls an operator, because Hypervigil repairs no quorum and no storage.

@@ -252,12 +252,16 @@ func unreportedHeadline(now time.Time, own Hypervigil, all []unreportedFault) *H
 		alike = len(all)
 	}
 	h := &Headline{State: first.State, Title: first.title(alike), Text: Upper(first.Text) + ".", ofServices: first.kind == "service"}
-	h.Repeats.State = first.State == Down
+	h.Repeats.State = first.State == Down || first.State == Unknown
 	if alike > 1 {
 		h.Text = first.name + ": " + first.Text + "."
 	}
 	urgentIndex := slices.IndexFunc(all, func(u unreportedFault) bool { return u.needsOperator(own, now) })
 	if urgentIndex < 0 {
+		if first.seeksDomain && alike == 1 {
+			h.Title = first.name + " has just started"
+			h.Text = "It does not accept Hypervigil's account yet, which is usual after a boot."
+		}
 		h.Text += " " + first.whyWait(own)
 		return h
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/platform/display"
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
@@ -36,6 +37,10 @@ func hypervigil(s *incident.State, now time.Time) Hypervigil {
 	h.Unnotified = s.Config.Unnotified()
 	h.LastAlert = s.LastWatchdog
 	h.countRecovery(s, now)
+	onlyObserves := h.Recovery[string(config.Observe)] == len(h.recoveryOf)
+	if h.Starting && onlyObserves { // no commands follow the start either
+		h.Text = "Hypervigil has just started."
+	}
 	h.Missing = append(starting, unverified...)
 	if more := len(h.Missing) - maxMissing; more > 0 {
 		h.Missing = append(h.Missing[:maxMissing], fmt.Sprintf("and %d more", more))

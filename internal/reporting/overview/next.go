@@ -100,7 +100,11 @@ func tooLong(v guard.Verdict, left time.Duration) bool {
 // A stop on purpose and a guest that restarts are never overdue.
 func overdue(i *incident.Incident, now time.Time) bool {
 	c, _ := guard.ClassOf(i.Fault)
-	longerThanUsual := !i.Alert.StartsAt.IsZero() && c.Usual > 0 && now.Sub(turnBegan(i)) > c.Usual
+	usual := c.Usual
+	if awaitsFirstLogin(i) && !i.Alert.Firing { // it gets as long as a boot without an incident
+		usual = max(usual, rulesWait)
+	}
+	longerThanUsual := !i.Alert.StartsAt.IsZero() && c.Usual > 0 && now.Sub(turnBegan(i)) > usual
 	if !longerThanUsual || i.Deliberate || guard.Any(i.Verdicts, guard.GuestRestarts) {
 		return false
 	}

@@ -174,6 +174,8 @@ type Affected struct {
 	Service  string `json:"service,omitempty"`
 	Incident string `json:"incident"`
 	State    State  `json:"state"`
+	// PlanOutOfReach is as in Cause, for this incident.
+	PlanOutOfReach bool `json:"plan_out_of_reach,omitempty"`
 }
 
 // Pause is a pause that is in effect.

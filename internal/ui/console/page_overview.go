@@ -112,6 +112,16 @@ func (p *overviewPage) dropRepetitions() {
 	}
 }
 
+// ShowsObstacles reports whether the reasons for "On hold" are unfolded. They give way to a fault that lasts, but not to a healed one.
+func (p overviewPage) ShowsObstacles() bool {
+	for _, c := range p.Open {
+		if c.State != overview.Healed {
+			return false
+		}
+	}
+	return !p.Hypervigil.Starting
+}
+
 // summarize fills in the facts about recovery, quorum and storage.
 func (p *overviewPage) summarize() {
 	p.Recovery, p.RecoveryMark = marked(p.RecoveryFact())

@@ -185,6 +185,10 @@ func writeExplanation(w io.Writer, i incidentView, level detail) error {
 	}
 	p.offer(i)
 	advice := overview.Advise(&i.Incident)
+	cause := i.describe()
+	if cause.PlanOutOfReach {
+		advice = overview.Advice{Hint: overview.TodoOf(i.inventory(), &i.Incident, cause).FindCause}
+	}
 	switch {
 	case i.Latches: // a failed action has switched automatic recovery off
 		firstStep := "recover " + overview.What(i.inventory(), &i.Incident) + " yourself"
@@ -195,7 +199,7 @@ func writeExplanation(w io.Writer, i incidentView, level detail) error {
 			Text:    firstStep + ". To switch automatic recovery of " + overview.Scope(&i.Incident) + " on again, run:",
 			Command: program + " allow " + display.Shell(i.short()),
 		})
-	case i.describe().NeedsOperator || i.Phase == incident.Refused:
+	case cause.NeedsOperator || i.Phase == incident.Refused:
 		p.advice(advice.Hint)
 	}
 	if len(advice.Commands) > 0 {

@@ -57,7 +57,9 @@ func (a *api) incidentNamed(ctx context.Context, text string, isPreferred func(i
 	_, err := a.get(ctx, &exact, "incidents", text)
 	if err == nil { // text is a complete ID
 		exact.hasToken = a.hasToken
-		exact.state = a.inventory(ctx)
+		o, _ := a.overview(ctx) // without it, the incident is described by its own readings
+		exact.state = inventory(o)
+		exact.planOutOfReach = o.PlanOutOfReach(exact.ID)
 		return exact, nil
 	}
 	if !isNotFound(err) {
@@ -91,6 +93,7 @@ func (a *api) withReadings(ctx context.Context, i incidentView) (incidentView, e
 	one.causeID = i.causeID
 	one.hasToken = a.hasToken
 	one.state = i.state
+	one.planOutOfReach = i.planOutOfReach
 	one.otherNeedsOperator = i.otherNeedsOperator
 	return one, nil
 }

@@ -28,6 +28,8 @@ type incidentView struct {
 	otherNeedsOperator bool
 	// otherProblem says what else about the VM needs an operator. It is set only if the incident is written alone.
 	otherProblem string
+	// planOutOfReach is set if the overview says so. The incident alone does not show that its host has died since the last reading.
+	planOutOfReach bool
 }
 
 func (i *incidentView) identity() identity { return identity{id: i.ID, vm: i.VM.Name} }
@@ -46,7 +48,11 @@ func (i *incidentView) subject() string {
 
 // describe returns the present state of the incident, in the words that the console uses.
 func (i *incidentView) describe() overview.Cause {
-	return overview.One(i.inventory(), &i.Incident, time.Now())
+	cause := overview.One(i.inventory(), &i.Incident, time.Now())
+	if i.planOutOfReach {
+		return cause.WithoutPlan(&i.Incident)
+	}
+	return cause
 }
 
 // inventory says which SQL Servers there are. If that is not known, it stores and returns an empty inventory.
@@ -99,6 +105,7 @@ func (a *api) allIncidents(ctx context.Context) ([]incidentView, []overview.Caus
 		all[n].causeID = short[i.ExplainedBy]
 		all[n].hasToken = a.hasToken
 		all[n].state = state
+		all[n].planOutOfReach = o.PlanOutOfReach(i.ID)
 	}
 	return all, o.Causes, nil
 }
@@ -285,7 +292,7 @@ func (i *incidentView) trigger(now time.Time) []string {
 // offer writes how to approve the offered plan, and which commands the plan runs.
 func (p *printer) offer(i incidentView) {
 	offer := i.Offer
-	if offer == nil || overview.PlanOutOfReach(&i.Incident) {
+	if offer == nil || i.describe().PlanOutOfReach {
 		return
 	}
 	p.heading("To approve it before " + display.Clock(offer.Expires, time.Now()) + ", run")
