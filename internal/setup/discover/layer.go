@@ -77,40 +77,59 @@ func (s layerSigns) mayBeNode() bool { return hasName(s.services, clusterService
 
 // words are the parts of texts that differ between the layers.
 type words struct {
-	whole     string // what an entry of the file describes
-	host      string
-	otherVMs  string // what other_vms has, and its effect
-	manager   string // the tool that shows the screen of a VM
-	observed  string // what has the policy observed
-	followed  string // what discovery follows
-	runsOn    string // the line of an entry
-	rolesRule string
-	unique    string // what two VMs must not share
-	addHint   string // a line at the top of a new file
+	whole    string // what an entry of the file describes
+	host     string
+	otherVMs string // what other_vms has, and its effect
+	manager  string // the tool that shows the screen of a VM
+	observed string // what has the policy observed
+	followed string // what discovery follows
+	runsOn   string // the line of an entry
+	roleWords
+}
 
+// roleWords are those that differ only between a cluster and the rest. See fill for {role} and {id}.
+type roleWords struct {
+	rolesRule, addHint            string // lines at the top of a new file
+	unique                        string // what two VMs must not share
+	label, named                  string // a VM without a usable name, and what to rename
+	newRole, anotherID            string // what has changed about a VM
+	gone, taken                   string // why its entry is dropped
 	scriptForHost, scriptForGuest string // arguments of permissions.ps1
 }
 
-const addHint = "# Add a further machine:     {program} discover --update hypervigil.yml --add NAME --write\n"
+var withRoles = roleWords{
+	rolesRule: strings.Replace(RolesRule, "hosts and", "hosts, cluster and", 1),
+	unique:    "name, clustered role or address", label: "clustered role {role}", named: "the VM and its clustered role",
+	newRole: ", with the clustered role {role}", anotherID: anotherID,
+	gone: "the cluster no longer has the role {role}", taken: "the role {role} belongs to another VM now",
+	scriptForHost: "-Role Node", scriptForGuest: "-Role Guest",
+}
+
+var withoutRoles = roleWords{
+	rolesRule: RolesRule, addHint: "# Add a further machine:     {program} discover --update hypervigil.yml --add NAME --write\n",
+	unique: "name or address", label: "{id}", named: "the VM", anotherID: "the VM of that name has another ID now",
+	gone: "no listed host has it", taken: "no listed host has it",
+	scriptForHost: "-As Host", scriptForGuest: "-As Guest",
+}
+
+func fill(text, role, id string) string {
+	return strings.NewReplacer("{role}", role, "{id}", id).Replace(text)
+}
 
 var layerWords = config.ByLayer[words]{
 	Cluster: words{
-		whole: "cluster", host: "node", manager: "Failover Cluster Manager",
+		whole: "cluster", host: "node", manager: "Failover Cluster Manager", roleWords: withRoles,
 		observed: "failover cluster instances and new VMs", followed: "VMs that come, go and are renamed",
-		otherVMs:  "clustered roles. An alert reports those that are neither here nor above.",
-		rolesRule: strings.Replace(RolesRule, "hosts and", "hosts, cluster and", 1),
-		unique:    "name, clustered role or address", scriptForHost: "-Role Node", scriptForGuest: "-Role Guest",
+		otherVMs: "clustered roles. An alert reports those that are neither here nor above.",
 	},
 	Host: words{
 		whole: "host", host: "host", manager: "Hyper-V Manager", otherVMs: "names in Hyper-V.",
-		observed: "new VMs", followed: "VMs that come, go and are renamed", rolesRule: RolesRule,
+		observed: "new VMs", followed: "VMs that come, go and are renamed", roleWords: withoutRoles,
 		runsOn: "    runs_on: host   # standalone Hyper-V. List hosts together if VMs move or are replicated between them\n",
-		unique: "name or address", scriptForHost: "-As Host", scriptForGuest: "-As Guest", addHint: addHint,
 	},
 	Windows: words{
-		whole: "machine", observed: "new machines", followed: "SQL Servers that come and go", rolesRule: RolesRule,
+		whole: "machine", observed: "new machines", followed: "SQL Servers that come and go", roleWords: withoutRoles,
 		runsOn: "    runs_on: other   # only services are recovered. For a VM of Hyper-V, discover its host instead\n",
-		unique: "name or address", scriptForHost: "-As Host", scriptForGuest: "-As Guest", addHint: addHint,
 	},
 }
 

@@ -279,14 +279,11 @@ func (u *update) dropRemovedVMs(list *yaml.Node, matched []match) {
 		if matched[n].vm >= 0 {
 			continue
 		}
-		why := "the cluster no longer has the role " + known.GroupName()
-		switch {
-		case !known.RunsOn.Has(config.LayerCluster):
-			why = "no listed host has it"
-		case u.facts.hasGroup(known.GroupName()):
-			why = "the role " + known.GroupName() + " belongs to another VM now"
+		why := wordsFor(known.RunsOn).gone
+		if u.facts.hasGroup(known.GroupName()) {
+			why = wordsFor(known.RunsOn).taken
 		}
-		u.drop(list, n, "VM "+known.Name+": "+why)
+		u.drop(list, n, "VM "+known.Name+": "+fill(why, known.GroupName(), known.ID))
 	}
 }
 

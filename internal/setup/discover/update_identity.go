@@ -110,11 +110,9 @@ func (u *update) updateIdentity(entry *yaml.Node, known *config.VirtualMachine, 
 	}
 	next, fields := withIdentityOf(known, u.facts.VMs[m.vm])
 	renamed := next.Group != known.Group || next.VMName != known.VMName
-	names := next.HyperVName()
-	if known.RunsOn.Has(config.LayerCluster) {
-		names += ", with the clustered role " + next.GroupName()
-	} else if m.doubt == anotherID {
-		m.doubt = "the VM of that name has another ID now"
+	names := next.HyperVName() + fill(wordsFor(known.RunsOn).newRole, next.GroupName(), next.ID)
+	if m.doubt == anotherID {
+		m.doubt = wordsFor(known.RunsOn).anotherID
 	}
 	if renamed {
 		u.changes = append(u.changes, fmt.Sprintf("~ VM %s is now %s. Its name in Hypervigil stays %[1]s", known.Name, remark(names)))
