@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/config"
@@ -74,7 +73,7 @@ func checks() []check {
 // checksOn lists the checks of a layer, in its words.
 func checksOn(layer config.Layer) []check {
 	list := slices.DeleteFunc(checks(), func(c check) bool { return !layer.Has(c.needs) })
-	words := strings.NewReplacer(layerWords.For(layer).replaced...)
+	words := replacerFor(layer)
 	for n, c := range list {
 		list[n].title = words.Replace(c.title)
 		list[n].why = words.Replace(c.why)

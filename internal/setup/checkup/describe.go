@@ -76,6 +76,7 @@ var layerWords = config.ByLayer[Words]{
 		replaced: []string{
 			"In the VM", "On the machine", "in the VM", "on the machine", "its VM", "its machine",
 			"the virtual disk", "the disk", " Both work while the VM runs.", "", "some guests", "some SQL Servers",
+			"the guest operator", "the operator", "in the guest", "on the machine", "the guest", "the machine",
 		},
 	},
 }
@@ -243,4 +244,9 @@ func (r *Report) Begin() string {
 		names = append(names, p.Name)
 	}
 	return "Begin with " + finding.List(names, 1) + ". " + first.Title
+}
+
+// replacerFor puts texts about a VM into the words of a layer.
+func replacerFor(layer config.Layer) *strings.Replacer {
+	return strings.NewReplacer(layerWords.For(layer).replaced...)
 }

@@ -66,3 +66,16 @@ func TestACrashWithoutACluster(t *testing.T) {
 		reports(t, o, "now SQLServerDown: SQL01")
 	}
 }
+
+func TestAPhysicalMachineIsNoGuest(t *testing.T) {
+	t.Parallel()
+	_, o := start(t, cluster(1, 1).On(config.LayerWindows))
+	var page strings.Builder
+	err := run(t, o).HTML(&page, nil)
+	if err != nil || !strings.Contains(page.String(), "sc.exe failure") {
+		t.Errorf("the page has no advice to run on the machine: %v", err)
+	}
+	if found := regexp.MustCompile(`.*\bguests?\b.*`).FindAllString(page.String(), -1); found != nil {
+		t.Errorf("the page has %q", found)
+	}
+}

@@ -178,14 +178,15 @@ func Faults() []struct{ Fault, Text string } {
 func (r *Report) addRecoveries(all []preflight.Recovery) {
 	for n := range r.Servers {
 		s := &r.Servers[n]
+		word := replacerFor(s.RunsOn).Replace
 		for _, f := range Faults() {
 			for _, x := range all {
 				if string(x.Fault) != f.Fault || !s.isSubjectOf(x) {
 					continue
 				}
-				one := Recovery{Fault: f.Fault, Missing: []Obstacle{}, Unproven: x.Unproven}
+				one := Recovery{Fault: f.Fault, Missing: []Obstacle{}, Unproven: word(x.Unproven)}
 				for _, o := range x.Missing {
-					one.Missing = append(one.Missing, Obstacle{Reason: o.Reason, Title: o.Problem, Detail: o.Detail, Fix: o.Fix})
+					one.Missing = append(one.Missing, Obstacle{Reason: o.Reason, Title: word(o.Problem), Detail: word(o.Detail), Fix: word(o.Fix)})
 				}
 				s.Recovery = append(s.Recovery, one)
 			}

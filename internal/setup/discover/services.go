@@ -109,7 +109,7 @@ func guestClusterProblem(ctx context.Context, g verifiedGuest) *Problem {
 	case err != nil:
 		return problemOf(err, "Guest", g.address)
 	case node:
-		return because("their guests are nodes of a failover cluster, which may start and stop these services itself", "")
+		return because("their machines are nodes of a failover cluster, which may start and stop these services itself", "")
 	}
 	return nil
 }

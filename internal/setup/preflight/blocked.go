@@ -82,7 +82,7 @@ func obstacle(v guard.Verdict, subject string) cause {
 	switch {
 	case v.Means(guard.GuestsRecover):
 		why.severity = Info
-		why.impact = "The cluster of the guests recovers it. Hypervigil reports its faults, and never stops it or its VM."
+		why.impact = "Its own cluster recovers it. Hypervigil reports its faults, and never stops it or its VM."
 		why.fix = finding.Say("Nothing to do: this is intended. " + display.Docs +
 			"reference/safety-checks.md lists what Hypervigil can still do (G11).")
 	case v.Means(guard.OwnMachine):

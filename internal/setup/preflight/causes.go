@@ -347,7 +347,7 @@ const notListening = "Nothing listens on the port of SQL Server."
 func serviceFailed(service string) cause {
 	return cause{
 		Error, checkConnection, "SQL Server does not run: its service ended with an error, or its start failed.", "Hypervigil cannot monitor it.",
-		finding.Say("See its error log. Then start it. In each guest, as an administrator:").
+		finding.Say("See its error log. Then start it. " + asAdmin).
 			Run("Start-Service -Name " + display.PowerShell(service)),
 	}
 }
@@ -356,7 +356,7 @@ func serviceFailed(service string) cause {
 func stoppedWithoutEvidence(service string) cause {
 	return cause{
 		Error, checkConnection, "SQL Server does not run, and nothing shows that it was stopped on purpose.", "Hypervigil cannot monitor it.",
-		finding.Say("If the guest has just booted, wait. Otherwise see its System event log, and start it unless " +
+		finding.Say("If the machine has just booted, wait. Otherwise see its System event log, and start it unless " +
 			"somebody works on it. " + asAdmin).
 			Run("Start-Service -Name " + display.PowerShell(service)),
 	}
@@ -389,7 +389,7 @@ func sqlCause(err *sqlserver.Error, login *config.Credential, expiry time.Time) 
 		}
 	case dial.Unreachable, dial.TCPTimeout:
 		return cause{
-			Error, checkConnection, "SQL Server does not answer: its guest is off, or a firewall drops the connection.", impact,
+			Error, checkConnection, "SQL Server does not answer: its machine is off, or a firewall drops the connection.", impact,
 			finding.Say(asAdmin).
 				Run("New-NetFirewallRule -DisplayName 'SQL Server' -Direction Inbound -Protocol TCP -LocalPort PORT -Action Allow"),
 		}

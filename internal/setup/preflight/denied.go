@@ -116,7 +116,7 @@ const unknownState = "Hypervigil cannot see whether SQL Server was stopped or ha
 func (m machine) noService(instance string, installed []wmi.SQLServer, err error) cause {
 	if err != nil {
 		return cause{
-			Error, checkPermission, "The guest shows no Windows service of this instance to the account " + m.credential.Username + ".",
+			Error, checkPermission, "The machine shows no Windows service of this instance to the account " + m.credential.Username + ".",
 			unknownState,
 			finding.Say("The account lacks permissions, unless the instance has another name.").And(m.permissions()),
 		}
@@ -136,7 +136,7 @@ func (m machine) noService(instance string, installed []wmi.SQLServer, err error
 		there = "It has " + shortList(names) + "."
 	}
 	return cause{
-		Error, checkName, "The guest has no SQL Server instance with this name.", unknownState,
+		Error, checkName, "The machine has no SQL Server instance with this name.", unknownState,
 		finding.Configured("Correct the instance's name in hypervigil.yml.").And(finding.Say(there)),
 	}
 }
@@ -148,7 +148,8 @@ const noRecovery = "Hypervigil does not know whether Windows restarts SQL Server
 func (m machine) noRegistry(key string, err error) cause {
 	refused, ok := errors.AsType[*wsman.Error](err)
 	if ok && refused.Fault != nil {
-		c := m.lacksRight("may not execute methods in the WMI namespace " + wmi.NamespaceWindows + " on a guest, which read the registry")
+		c := m.lacksRight("may not execute methods in the WMI namespace " + wmi.NamespaceWindows +
+			" on a " + m.noun() + ", which read the registry")
 		c.impact = noRecovery
 		return c
 	}

@@ -97,7 +97,7 @@ func (c *checks) checkReachable(ctx context.Context, all []target, attempt chanc
 			t.noteUnreachable(err)
 		}
 	})
-	c.runOnMachines(ctx, "asking hosts, guests and SQL Servers", reachable)
+	c.runOnMachines(ctx, "asking machines and SQL Servers", reachable)
 	return silent
 }
 

@@ -274,7 +274,7 @@ func TestMisconfigurations(t *testing.T) {
 		"wrong name of an instance": {
 			change: vm(func(v *config.VirtualMachine) { v.SQLServers[first].Instance = "PAYROLL" }),
 			want: []string{
-				"error name: The guest has no SQL Server instance with this name. | hv-lab/SQL01/PAYROLL |*It has MSSQLSERVER.",
+				"error name: The machine has no SQL Server instance with this name. | hv-lab/SQL01/PAYROLL |*It has MSSQLSERVER.",
 				"lead to different machines. | hv-lab/SQL01 |",
 			},
 		},

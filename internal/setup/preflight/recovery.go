@@ -54,10 +54,10 @@ func recoveryCause(service string, recovery wmi.Recovery, instance wmi.SQLServer
 	name := display.PowerShell(service)
 	// sc.exe takes an empty action for none. The last one also follows all further failures, so that the third crash within an hour is left to
 	// Hypervigil.
-	fix := finding.Say("In each guest, as an administrator:").
+	fix := finding.Say(asAdmin).
 		Run("sc.exe failure " + name + " reset= 3600 actions= restart/1000/restart/1000//0")
 	// Windows PowerShell passes no empty arguments to programs.
-	remove := finding.Say("In each guest, as an administrator:").
+	remove := finding.Say(asAdmin).
 		Run(`cmd /c 'sc.exe failure "` + service + `" reset= 0 actions= ""'`)
 	isClusterInstance := instance.NetworkName != ""
 	clustered := isClusterInstance || instance.AlwaysOn
@@ -78,7 +78,7 @@ func recoveryCause(service string, recovery wmi.Recovery, instance wmi.SQLServer
 	}
 	switch {
 	case hasAction(wmi.RecoverReboot):
-		return warning("Windows restarts the whole guest if SQL Server crashes.", "This also ends everything else in the guest."+notEnded)
+		return warning("Windows restarts the whole machine if SQL Server crashes.", "This also ends everything else there."+notEnded)
 	case hasAction(wmi.RecoverCommand):
 		return warning("Windows runs a program if SQL Server crashes.", "Hypervigil does not know what it does."+notEnded)
 	case isClusterInstance && hasAction(wmi.RecoverRestart):
@@ -93,7 +93,7 @@ func recoveryCause(service string, recovery wmi.Recovery, instance wmi.SQLServer
 		}, true
 	case anyRestartDelay(func(d time.Duration) bool { return d == 0 }):
 		return warning("Windows restarts a crashed SQL Server without a pause.",
-			"A SQL Server that crashes at each start would take the guest's processor time.")
+			"A SQL Server that crashes at each start would take the machine's processor time.")
 	case restartsForever:
 		return warning("Windows restarts a crashed SQL Server without a limit.",
 			"If it crashes again and again, Windows goes on without an end, and nobody is called.")

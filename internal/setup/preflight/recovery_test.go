@@ -70,7 +70,7 @@ func TestRecoveryActionsThatDoHarm(t *testing.T) {
 		t, got,
 		"warning recovery: Windows restarts a crashed SQL Server without a limit. | hv-lab/SQL02/MSSQLSERVER, hv-lab/SQL03/MSSQLSERVER | *//0",
 		"warning recovery: Windows restarts a crashed SQL Server without a limit. | hv-lab/SQL03/REPORTING | *//0",
-		"warning recovery: Windows restarts the whole guest if SQL Server crashes. | hv-lab/SQL01/MSSQLSERVER | *//0",
+		"warning recovery: Windows restarts the whole machine if SQL Server crashes. | hv-lab/SQL01/MSSQLSERVER | *//0",
 		"warning recovery: Windows waits more than 5 s before it restarts a crashed SQL Server. | hv-lab/SQL04/MSSQLSERVER | *//0",
 	)
 	got = advised(t, model.Default(model.Quick()), map[string]wmi.Recovery{

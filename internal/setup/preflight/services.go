@@ -96,7 +96,7 @@ func (c *checks) guestClusterNode(ctx context.Context, m machine, g *wmi.Guest) 
 		case isNode:
 			c.found.add(guestCluster, location, m.Name)
 		case wmi.Reason(err) == dial.Permission:
-			why := m.lacksRight("may not read whether a guest is a node of a failover cluster")
+			why := m.lacksRight("may not read whether a " + m.noun() + " is a node of a failover cluster")
 			why.check = checkService
 			why.impact = "Hypervigil must know that before it restarts a service."
 			c.found.add(why, location, m.Name)
@@ -105,7 +105,7 @@ func (c *checks) guestClusterNode(ctx context.Context, m machine, g *wmi.Guest) 
 }
 
 var guestCluster = cause{
-	Warning, checkService, "The guest of a service is a node of a failover cluster.",
+	Warning, checkService, "The machine of a service is a node of a failover cluster.",
 	"That cluster may start and stop the service itself, so Hypervigil only reports its faults.",
 	finding.Say("Nothing to do if a report is enough.").
 		And(finding.Configured("Otherwise make the service a resource of that cluster, and remove it from hypervigil.yml.")),
@@ -126,7 +126,7 @@ func (m machine) notShown(ctx context.Context, g *wmi.Guest, service string) cau
 	installed, err := g.ServiceNames(ctx)
 	if err != nil {
 		c := m.mayNotRead(service)
-		c.problem = "The guest shows no Windows service " + service + " to the account " + m.credential.Username + "."
+		c.problem = "The machine shows no Windows service " + service + " to the account " + m.credential.Username + "."
 		c.fix = finding.Say("The account lacks permissions, unless the service has another name.").And(c.fix)
 		return c
 	}
@@ -144,13 +144,13 @@ func (m machine) notShown(ctx context.Context, g *wmi.Guest, service string) cau
 		}
 	}
 	fix := finding.Configured("Correct its name in hypervigil.yml.").
-		And(finding.Say("Use the column Name, not DisplayName, of this list in the guest:")).
+		And(finding.Say("Use the column Name, not DisplayName, of this list on the machine:")).
 		Run("Get-Service")
 	if len(suggestions) > 0 {
 		fix = finding.Configured("Correct its name in hypervigil.yml.").
 			And(finding.Say("Did you mean " + oneLine(strings.Join(suggestions[:min(len(suggestions), 3)], " or ")) + "?"))
 	}
-	return cause{Error, checkService, "The guest has no Windows service " + service + ".", serviceUnseen, fix}
+	return cause{Error, checkService, "The machine has no Windows service " + service + ".", serviceUnseen, fix}
 }
 
 // runServiceCheck runs the check of a service that runs.
@@ -165,7 +165,7 @@ func (c *checks) runServiceCheck(ctx context.Context, m machine, s *config.Servi
 	switch r := servicecheck.Try(checkCtx, c.clients.Names(), trust, *s); {
 	case r.Up:
 	case ctx.Err() != nil:
-		c.found.skip(Unchecked{checkService, at.Name + ": no time was left for its check, because the guest answers slowly."})
+		c.found.skip(Unchecked{checkService, at.Name + ": no time was left for its check, because the machine answers slowly."})
 	default:
 		at.Detail = oneLine(r.Detail)
 		c.found.add(checkCause(r, s, timeout), at, m.Name)

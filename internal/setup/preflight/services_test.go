@@ -58,10 +58,10 @@ func TestServices(t *testing.T) {
 		"The check of a service returns a status other than 2xx. | hv-lab/SQL01/B | " +
 			"If this is the normal answer, as from a site with a login, add accept_status: [401] to the service in hypervigil.yml. " +
 			"Otherwise correct its check.",
-		"The guest has no Windows service SQL Server Agent. | hv-lab/SQL01/SQL Server Agent | " + correct + "Did you mean SQLSERVERAGENT?",
-		"The guest has no Windows service SQLSERVERAGNT. | hv-lab/SQL01/SQLSERVERAGNT | " + correct + "Did you mean SQLSERVERAGENT?",
-		"The guest has no Windows service Spooler. | hv-lab/SQL01/Spooler | " + correct +
-			"Use the column Name, not DisplayName, of this list in the guest:\nGet-Service",
+		"The machine has no Windows service SQL Server Agent. | hv-lab/SQL01/SQL Server Agent | " + correct + "Did you mean SQLSERVERAGENT?",
+		"The machine has no Windows service SQLSERVERAGNT. | hv-lab/SQL01/SQLSERVERAGNT | " + correct + "Did you mean SQLSERVERAGENT?",
+		"The machine has no Windows service Spooler. | hv-lab/SQL01/Spooler | " + correct +
+			"Use the column Name, not DisplayName, of this list on the machine:\nGet-Service",
 	}
 	got := texts(r.Findings)
 	for n := range got {
@@ -82,7 +82,7 @@ func TestAServiceInAClusterOfGuests(t *testing.T) {
 	spec := model.Default(model.Quick()).GuestClustered().Serving("SQL01", "W3SVC")
 	got := texts(start(t, spec).run(t, nil).Findings)
 	got = slices.DeleteFunc(got, func(f string) bool { return !strings.Contains(f, "W3SVC") })
-	if len(got) != 1 || !strings.HasPrefix(got[0], "warning service: The guest of a service is a node of a failover cluster.") {
+	if len(got) != 1 || !strings.HasPrefix(got[0], "warning service: The machine of a service is a node of a failover cluster.") {
 		t.Errorf("findings = %q", got)
 	}
 }

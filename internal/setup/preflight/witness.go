@@ -11,7 +11,7 @@ import (
 // What happens if the guest cannot be asked about a hang (G8), and if the reason is that its counters cannot be read.
 const (
 	noWitness       = "Hypervigil would ask for your approval before it ends a hang."
-	noGuestCounters = "The load of the guest is missing in the metrics, and ending a hung SQL Server needs your approval."
+	noGuestCounters = "The load of the machine is missing in the metrics, and ending a hung SQL Server needs your approval."
 )
 
 // connections is the query for the TCP connections of a guest. They are needed only to confirm a hang, so the query does nothing
