@@ -22,6 +22,7 @@ func TestFromTheProgramToThePhone(t *testing.T) {
 	s.flags = func(v *virtual, o *Options) {
 		v.replaceInFile("mode: act", "mode: observe") // as "serve NODE" leaves the file
 		v.editFile(`  approvers: \[\{name: ada.*\n`, "")
+		v.replaceInFile("standard: {", "standard: {limits: {hold: 10s}, ")
 		o.URL = "http://127.0.0.1:9878"
 		o.listen = func(_, address string) (net.Listener, error) { return v.network.ListenAt(address) }
 	}
@@ -49,7 +50,7 @@ func TestFromTheProgramToThePhone(t *testing.T) {
 			t.Errorf("the sign-in leads to %s, want %s", at, link)
 		}
 		contains(t, shared, sharing.Fingerprint(phone.last.TLS.PeerCertificates[0]))
-		v.within(15*time.Minute, "the first recovery", func() bool { return len(v.overview().Healed) > 0 })
+		v.within(3*time.Minute, "the first recovery", func() bool { return len(v.overview().Healed) > 0 })
 		if v.commandsTo("SQL02") == 0 {
 			t.Error("SQL02 got no command")
 		}

@@ -289,7 +289,9 @@ func (v *virtual) sent(except ...string) (pages []page) {
 
 func (v *virtual) get(path string) string {
 	w := httptest.NewRecorder()
-	v.web.ServeHTTP(w, httptest.NewRequest("GET", v.url+path, nil))
+	r := httptest.NewRequest("GET", v.url+path, nil)
+	r.RemoteAddr = "127.0.0.1:1" // other machines may have to sign in
+	v.web.ServeHTTP(w, r)
 	return w.Body.String()
 }
 

@@ -14,7 +14,7 @@ const oneMachine = `standalone: true
 clusters:
   - name: db
     runs_on: other
-    virtual_machines: [{name: SQL01, guest: {address: sql01}, sql_servers: [{address: sql01}]}]
+    virtual_machines: [{name: SQL01, guest: {address: sql01}, sql_servers: [{instance: MSSQLSERVER, address: sql01}]}]
 `
 
 func TestConsoleShare(t *testing.T) {
