@@ -3,7 +3,6 @@
 package standalone
 
 import (
-	"net"
 	"net/url"
 	"slices"
 	"strings"
@@ -24,7 +23,6 @@ func TestFromTheProgramToThePhone(t *testing.T) {
 		v.editFile(`  approvers: \[\{name: ada.*\n`, "")
 		v.replaceInFile("standard: {", "standard: {limits: {hold: 10s}, ")
 		o.URL = "http://127.0.0.1:9878"
-		o.listen = func(_, address string) (net.Listener, error) { return v.network.ListenAt(address) }
 	}
 	s.play(t, func(v *virtual) {
 		t := v.t
@@ -35,7 +33,7 @@ func TestFromTheProgramToThePhone(t *testing.T) {
 			t.Errorf("more than ten lines:\n%s", greeting)
 		}
 
-		shared := v.succeeds("hypervigil console share mon1.corp.example --user grace --listen " + listener)
+		shared := v.succeeds("hypervigil console share mon1.corp.example --user grace")
 		v.replaceInFile("mode: observe", "mode: act")
 		v.editFile(`\z`, mailAndPager(v))
 		contains(t, v.succeeds("hypervigil reload"), "shared at "+console, "mode: act (was observe)", "notify.people.email_configs: added")

@@ -227,6 +227,10 @@ func (v *virtual) start() {
 	o.ConfigFile = v.file
 	o.Logger = level.NewFilter(log.NewLogfmtLogger(v.log), level.AllowInfo())
 	o.URL = v.url
+	o.listen = func(_, address string) (net.Listener, error) { // a story may run "console share"
+		host, port, _ := net.SplitHostPort(address)
+		return v.network.ListenAt(net.JoinHostPort(cmp.Or(host, "127.0.0.2"), port))
+	}
 	if v.flags != nil {
 		v.flags(v, &o)
 	}

@@ -28,9 +28,8 @@ func Commands() map[string]Needs {
 	}
 	add(Needs{}, "checkup", "completion", "discover", "generate")
 	add(Needs{Config: true}, "config check", "notify test", "token", "ledger move", "preflight budget", "preflight conformance",
-		"generate all", "generate prometheus", "generate alertmanager", "generate rules", "generate permissions",
-		"console share", "console password", "console remove", "console close")
-	add(Needs{Config: true, Receiver: true}, "preflight", "drill")
+		"generate all", "generate prometheus", "generate alertmanager", "generate rules", "generate permissions")
+	add(Needs{Config: true, Receiver: true}, "preflight", "drill", "console share", "console password", "console remove", "console close")
 	add(Needs{Receiver: true}, "status", "incidents", "explain", "evidence", "ack", "pause", "pauses", "silences", "report", "replay",
 		"runbook", "leader", "leader show", "maintenance list", "audit export", "audit verify", "reload")
 	add(Needs{Receiver: true, Token: true}, "allow", "approve", "reject", "takeover", "handback", "run", "resume", "retry", "silence",

@@ -51,6 +51,7 @@ type consoleEdit struct {
 // editsConsole registers a command that changes console.yml. Only share may create the file.
 func (l *commandLine) editsConsole(cmd *kingpin.CmdClause, change func(*consoleEdit) error) {
 	file := configFlag(cmd).String()
+	l.receiver.flags(cmd) // for the reload that the command suggests
 	l.run[cmd.FullCommand()] = func() error {
 		e, err := beginConsoleEdit(*file)
 		if err != nil {
