@@ -124,7 +124,7 @@ func TestAPlannedChangeOfAPasswordPagesNobody(t *testing.T) {
 	section, _, _ = strings.Cut(section, "\n## ")
 	allowed := must(time.ParseDuration(regexp.MustCompile(`within (\d+) s`).FindStringSubmatch(section)[1] + "s"))
 	entry := regexp.MustCompile(`reader: \{.*\}`).FindString(section)
-	commands := regexp.MustCompile("`(hypervigilctl .*?)`").FindAllStringSubmatch(section, -1)
+	commands := regexp.MustCompile("`(hypervigil .*?)`").FindAllStringSubmatch(section, -1)
 	site{spec: twoGuests(), mode: config.Act, installed: true}.play(t, func(v *virtual) {
 		t.Chdir(v.dir)
 		change := func(user, password string) {

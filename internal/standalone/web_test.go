@@ -28,7 +28,7 @@ func TestTheRunningProgram(t *testing.T) {
 		const stranger, approver = "a stranger", "an approver"
 		web := p.Web()
 		accesstest.Compare(t, accesstest.Door{
-			Table: "The one program, port 9878", Routes: slices.Collect(maps.Keys(p.routes())),
+			Table: "Requests for metrics and alerts", Routes: slices.Collect(maps.Keys(p.routes())),
 			People: []string{stranger, approver, accesstest.ForeignPage}, Who: map[string][]string{"anyone": {stranger, approver}, "nobody": {}},
 			Enters: func(q accesstest.Request, _, person string) bool {
 				r, w := httptest.NewRequest(q.Method, "http://127.0.0.1"+q.Path, http.NoBody), httptest.NewRecorder()

@@ -97,7 +97,7 @@ func TestAccess(t *testing.T) {
 		}
 	}
 	accesstest.Compare(t, accesstest.Door{
-		Table: "Ports 9877 and 9878", Routes: []string{"GET /", "GET /metrics", "GET /-/healthy", "GET /api/v1/incidents", "POST /-/reload"},
+		Table: "Protect port 9878", Routes: []string{"GET /", "GET /metrics", "GET /-/healthy", "GET /api/v1/incidents", "POST /-/reload"},
 		People: all, Who: map[string][]string{"everybody": all, "its users": {reader}, "holders of a certificate": {holder}},
 		Enters: func(q accesstest.Request, column, person string) bool {
 			r, err := http.NewRequestWithContext(t.Context(), q.Method, bases[column]+q.Path, nil)

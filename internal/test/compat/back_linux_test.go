@@ -191,14 +191,18 @@ func (s *site) follow(text string) {
 // removeUnknownFields removes the lines that the installed release names. Each of the newer fields has one line.
 func (s *site) removeUnknownFields() {
 	s.t.Helper()
-	out, _ := s.try("config check")
+	check := "hypervigilctl config check"
+	if s.standalone() {
+		check = "hypervigil config check"
+	}
+	out, _ := s.try(check)
 	lines := strings.SplitAfter(s.config, "\n")
 	for _, match := range regexp.MustCompile(`yml:(\d+): \S+: unknown field`).FindAllStringSubmatch(out, -1) {
 		line, _ := strconv.Atoi(match[1])
 		lines[line-1] = ""
 	}
 	s.write("hypervigil.yml", strings.Join(lines, ""))
-	s.follow("config check")
+	s.follow(check)
 }
 
 // start returns when the program has had the time to notice a lost ledger.

@@ -104,6 +104,7 @@ func TestEveryCommandIsUnderstood(t *testing.T) {
 		}
 		for _, l := range lines {
 			program, l, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(l), "build/bin/"), " ")
+			program = strings.TrimPrefix(program, "./")
 			if program != "hypervigil" && program != "hypervigilctl" || l == "" || l[0] == '-' {
 				continue
 			}

@@ -33,6 +33,20 @@ func TestTheOneProgramOnDebian(t *testing.T) {
 	follow(t, nil, append([]string{"sh", "testdata/standalone.sh"}, arguments...))
 }
 
+// TestTheFirstRecoveryOfREADME goes from the program to a mail about a recovery, whose link opens the incident from another address.
+func TestTheFirstRecoveryOfREADME(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("a network of its own needs root")
+	}
+	external.Need(t, "unshare")
+	external.Need(t, "curl")
+	t.Parallel()
+	out := apart(t, nil, "sh", "testdata/readme.sh", bin, absolute(t, "../../../README.md"), t.TempDir())
+	if !strings.Contains(out, "the link opens the incident") {
+		t.Errorf("it did not get to the incident:\n%s", out)
+	}
+}
+
 // TestSeveralServers is TestTheFirstHour with docs/guides/several-servers.md: Prometheus and Alertmanager run on a second server, and reach Hypervigil
 // with TLS and passwords.
 func TestSeveralServers(t *testing.T) {

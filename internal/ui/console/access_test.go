@@ -52,7 +52,7 @@ func TestAccess(t *testing.T) {
 	const stranger, guesser, local, approver = "a stranger", "somebody with a wrong token", "somebody on this machine", "an approver"
 	real := strings.NewReplacer("/pauses/ID", "/pauses/p1", "/ID", "/one", "CLUSTER", "hv-cl1", "/VM", "/SQL01", "/NODE", "/HV1")
 	accesstest.Compare(t, accesstest.Door{
-		Table: "Receiver, port 9878", Routes: routes(t),
+		Table: "Requests of the console and the API", Routes: routes(t),
 		People: []string{stranger, guesser, local, approver, accesstest.ForeignPage},
 		Who: map[string][]string{
 			"anyone": {stranger, guesser, local, approver}, "this machine": {local}, "approvers": {approver}, "nobody": {},

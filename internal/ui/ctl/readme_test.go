@@ -16,8 +16,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/test/support/adtest"
 )
 
-// TestTheCommandsOfREADME runs its block line by line in a fresh clone of the last commit, as an administrator who has run kinit. The race
-// detector would not see into these programs.
+// TestTheCommandsOfREADME runs its commands up to serve in a fresh clone of the last commit, as an administrator who has run kinit.
+// TestTheFirstRecoveryOfREADME in internal/test/e2e runs the others. The race detector would not see into these programs.
 func TestTheCommandsOfREADME(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it builds the programs, and plays the demo")
@@ -32,27 +32,27 @@ func TestTheCommandsOfREADME(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "git", "clone", "--quiet", "../../..", clone).CombinedOutput(); err != nil {
 		t.Fatalf("git clone: %v\n%s", err, out)
 	}
-	_, rest, _ := strings.Cut(fileText(t, clone, "README.md"), "```sh\n")
-	block, _, _ := strings.Cut(rest, "```")
-	served := false
-	for line := range strings.Lines(block) {
+	commands := ""
+	for _, rest := range strings.Split(fileText(t, clone, "README.md"), "```sh\n")[1:] {
+		block, _, _ := strings.Cut(rest, "```")
+		commands += block
+	}
+	for line := range strings.Lines(commands) {
 		switch {
 		case strings.HasPrefix(line, "make test "): // CI runs each of its tests
 			if !strings.Contains(fileText(t, clone, ".ci/run"), "\nmake test ") {
 				t.Error("CI does not run README's make test")
 			}
 		case strings.Contains(line, " serve "):
-			served = true
 			serveAsPrinted(t, clone, line)
+			return
 		default:
 			if out, err := shell(t.Context(), clone, line).CombinedOutput(); err != nil {
 				t.Fatalf("%s%v\n%s", line, err, out)
 			}
 		}
 	}
-	if !served {
-		t.Errorf("README does not say how to use it:\n%s", block)
-	}
+	t.Errorf("README does not say how to use it:\n%s", commands)
 }
 
 // serveAsPrinted runs the line with a node of the lab, until status reports a healthy cluster that is only observed.
@@ -82,7 +82,7 @@ func serveAsPrinted(t *testing.T, clone, line string) {
 	var status string
 	for ctx.Err() == nil && !strings.Contains(status, healthy) {
 		time.Sleep(time.Second)
-		out, _ := shell(t.Context(), clone, "build/bin/hypervigil status").Output() // it fails until the console listens
+		out, _ := shell(t.Context(), clone, "./hypervigil status").Output() // it fails until the console listens
 		status = cmp.Or(string(out), status)
 	}
 	_ = serve.Process.Signal(syscall.SIGINT) // it may have ended before

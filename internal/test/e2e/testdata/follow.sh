@@ -102,3 +102,42 @@ gone() {
 	! has_rules || die 'Prometheus still has the rules'
 	unpaged "vm!='SQL02'"
 }
+
+# add_mail PAGE FILE starts a mail server without TLS, and adds the page's section notify for that server to hypervigil.yml.
+add_mail() {
+	perl "$here/smtp.pl" >"$logs/mail.log" 2>&1 &
+	wait_for 'the mail server runs' grep -q listening "$logs/mail.log"
+	block "$1" notify: | sed 's/mail\.corp\.example/127.0.0.1/; s/send_resolved: true/&, require_tls: false/' >>"$2"
+}
+
+# allow_actions FILE changes the two places that the manual names.
+allow_actions() { sed -i 's/^    mode: observe/    mode: act/; s/standard: {mode: observe}/standard: {mode: act}/' "$1"; }
+
+# mailed_link prints the first link to an incident in the mails. Quoted-printable breaks long lines.
+mailed_link() { perl -0777 -ne 's/=\r?\n//g; m{https://mon1\.corp\.example:9443/incidents/[\w.%-]*\w} or exit 1; print $&' "$logs/mail.log"; }
+
+# at_desk is a browser that reaches the server under another address than the local console has.
+at_desk() {
+	curl -sS --location --insecure --noproxy '*' --interface 127.0.0.3 --resolve mon1.corp.example:9443:127.0.0.2 \
+		--cookie "$logs/cookies" --cookie-jar "$logs/cookies" --header 'Accept: text/html' "$@"
+}
+
+# shared LABEL prints a value that "console share" has printed into $logs/share.log.
+shared() { tr -d '\r' <"$logs/share.log" | awk -v label="$1:" '$1 == label { print $2 }'; }
+
+# link_opens_incident follows the link in the mail about the recovery: first to the sign-in, and from there to the incident.
+link_opens_incident() {
+	wait_for 'a mail reports the recovery' grep -i '^Subject:.*SQL02' "$logs/mail.log"
+	wait_for 'it links to the incident' mailed_link
+	link=$(mailed_link)
+	at_desk --output "$logs/page.log" "$link"
+	grep -q 'type="password"' "$logs/page.log" || die 'the link does not ask for a sign-in'
+	! grep -q '<title>[^<]*SQL02' "$logs/page.log" || die 'the incident is shown without a sign-in'
+	next=$(sed -n 's/.*name="next" value="\([^"]*\)".*/\1/p' "$logs/page.log")
+	reached=$(at_desk --fail --output "$logs/page.log" --write-out '%{url_effective}' --data-urlencode "next=$next" \
+		--data-urlencode "name=$(shared Name)" --data-urlencode "token=$(shared Password)" https://mon1.corp.example:9443/login) ||
+		die 'the sign-in is refused'
+	[ "$reached" = "$link" ] || die "the sign-in leads to $reached, want $link"
+	grep -q '<title>[^<]*SQL02' "$logs/page.log" || die 'the page is not that of the incident'
+	say 'the link opens the incident after a sign-in'
+}

@@ -6,13 +6,13 @@ here=$(dirname "$0") prometheus=http://127.0.0.1:9878/prometheus
 . "$here/debian.sh"
 file=$root/etc/hypervigil/hypervigil.yml
 docs=$(dirname "$manual")/..
-install=$docs/start/linux.md allow=$docs/start/allow-recovery.md guide=$docs/guides/one-program.md
+install=$docs/start/linux.md mail=$docs/start/mail-and-console.md allow=$docs/start/allow-recovery.md
 
 # follow PAGE TEXT runs the block with the text as printed.
 follow() {
 	commands=$(block "$1" "$2")
 	say "$commands"
-	inside sh -ec "$(printf '%s\n' "$commands" | for_lab)"
+	inside sh -ec "$(printf '%s\n' "$commands" | for_lab)" || die "the block with: $2"
 	echo "$1 $(echo "$commands" | cksum)" >>"$logs/followed"
 }
 
@@ -31,20 +31,21 @@ chmod 600 "$root/etc/hypervigil/sql.pass"
 inside sh -c "$(grep 'chgrp hypervigil /etc/hypervigil/sql.pass' "$logs/preflight.log")"
 preflight || die 'preflight still finds an error'
 
+say 'set up mail and the console'
+add_mail "$mail" "$file"
+follow "$mail" 'console share' >"$logs/share.log"
+follow "$mail" 'notify test'
+
 say 'allow actions'
-follow "$allow" report
-echo '127.0.0.1 mail.corp.example' >>"$root/etc/hosts"
-inside perl -e "$(cat "$here/smtp.pl")" >"$logs/mail.log" &
-wait_for 'the mail server runs' grep -q listening "$logs/mail.log"
-block "$allow" notify: | sed 's/send_resolved: true/&, require_tls: false/' >>"$file"
-sed -i 's/mode: observe/mode: act/' "$file"
-follow "$install" 'systemctl reload'
 wait_for 'Hypervigil is ready' curl -fsS http://127.0.0.1:9878/-/ready
-follow "$allow" 'notify test'
+follow "$allow" report
+allow_actions "$file"
+follow "$allow" reload
 heals
 follow "$allow" explain
-wait_for 'a mail reports the recovery' grep -i '^Subject:.*SQL02' "$logs/mail.log"
+link_opens_incident
 followed "$install" sh
+followed "$mail" sh
 followed "$allow" sh
 well() { inside hypervigil status --output nagios; }
 wait_for 'the incident is closed, and the Nagios line is OK' well
@@ -53,13 +54,13 @@ say 'change to the four programs'
 with_prometheus "$root"
 cp "$file" "$logs/standalone.yml"
 sed -i '/^standalone:/d; /^notify:/,$d; s|^receiver:.*|&\n  webhook: {token_file: ./webhook.token}\n  alertmanagers: ["http://127.0.0.1:9093"]|' "$file"
-follow "$guide" 'generate all --config'
+follow "$manual" 'generate all --config'
 wait_for 'the exporter runs' listens 9877
 wait_for 'the receiver has the incident' remembers
 
 say 'change back'
 cp "$logs/standalone.yml" "$file"
-follow "$guide" 'generate all --remove'
+follow "$manual" 'disable --now hypervigil-exporter'
 wait_for 'the one program runs' ask 'mssql_up'
 wait_for 'it has the incident' remembers
 ! listens 9877 || die 'the exporter still runs'

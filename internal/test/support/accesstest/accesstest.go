@@ -118,8 +118,8 @@ func table(t *testing.T, heading string) (rows []row) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, text, _ := strings.Cut(string(page), "\n## "+heading+"\n")
-	text, _, _ = strings.Cut(text, "\n## ")
+	_, text, _ := strings.Cut(string(page), "## "+heading+"\n")
+	text, _, _ = strings.Cut(text, "\n##")
 	var columns []string
 	for line := range strings.Lines(text) {
 		cells := strings.Split(strings.Trim(line, "| \n"), " | ")

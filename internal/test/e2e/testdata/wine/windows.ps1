@@ -12,6 +12,7 @@ function ConvertTo-Linux([string] $Path) { $Path -replace '^C:', $driveC -replac
 $wine = Get-Command "$PSScriptRoot/run"
 $ExecutionContext.InvokeCommand.PreCommandLookupAction = {
     param($name, $lookup)
+    if ($name -eq 'hypervigil') { $name = $Alias:hypervigil }
     if ($name -eq 'sc.exe') { $name = 'C:\sc.exe' } elseif ($name -notlike '*[\/]hypervigil*.exe') { return }
     $env:WINE_PROGRAM = [IO.Path]::GetFullPath((ConvertTo-Linux $name), $PWD.Path)
     $lookup.Command, $lookup.StopSearch = $wine, $true
