@@ -168,7 +168,7 @@ func heartbeatTime(info wmi.Info) time.Duration {
 
 // reportOnly, neverActs and neverAgain belong to the classes on which Hypervigil never acts.
 func reportOnly(in *Input, _ *evidence.Snapshot) Verdict {
-	return refuse(reasonReportsOnly, "Hypervigil has no recovery action for a %s fault", in.Subject.Fault)
+	return refuse(reasonReportsOnly, "Hypervigil has no recovery action for %s faults", in.Subject.Fault)
 }
 
 func neverActs(*config.Policy, wmi.Info) (time.Duration, string) {

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
+	"github.com/hypervigil/hypervigil/internal/platform/display"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 )
@@ -140,7 +141,7 @@ func (in *Input) otherVMInRole(snap *evidence.Snapshot, cmd remedy.Command) (v V
 			return hold(reasonUnreadable, in.retrySoon(), "clustered role %q reports no VM", cmd.Group), true
 		}
 		return refuse("other_vm", "clustered role %q now has VM %s, but %s was verified", cmd.Group, r.VMID, verified).
-			withHint("correct the VM's group in hypervigil.yml, then reload"), true
+			withHint("correct the VM's group in hypervigil.yml, then run:").withCommand("%s reload", display.Program), true
 	}
 	return Verdict{}, false
 }

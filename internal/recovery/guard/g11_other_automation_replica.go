@@ -33,7 +33,7 @@ func (in *Input) mayStartReplica(name string, base evidence.Baseline) Verdict {
 			withHint("%s", hint)
 	case base.Groups == nil:
 		return refuse(reasonNeverRead, "it is unknown to which availability groups instance %s belongs", name).
-			withHint("grant the receiver's login VIEW ANY DEFINITION and VIEW SERVER STATE; %s", unreadHelp)
+			withHint("grant Hypervigil's login VIEW ANY DEFINITION and VIEW SERVER STATE; %s", unreadHelp)
 	case slices.ContainsFunc(base.Groups, func(g evidence.AvailabilityGroup) bool { return g.ID == "" }):
 		return refuse(reasonNeverRead,
 			"an availability group of instance %s belongs to no Windows cluster that could report where it runs", name).

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/config"
+	"github.com/hypervigil/hypervigil/internal/platform/display"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 )
@@ -43,7 +44,7 @@ func storm(in *Input) Verdict {
 		return hold("controls", in.retrySoon(),
 			"Hypervigil cannot detect a failure of its own network: receiver.controls has %d of %d required addresses",
 			n, stormControls).
-			withHint("add addresses to receiver.controls and reload")
+			withHint("add addresses to receiver.controls, then run:").withCommand("%s reload", display.Program)
 	}
 	if why, seen := StormSeen(in); seen {
 		return hold("storm", in.Now.Add(stormClean), "%s", why).WithHint(in.stormHelp())

@@ -36,7 +36,7 @@ func vmIdentity(in *Input) Verdict {
 	if len(in.Identity.Differs) > 0 {
 		return refuse("differs", "names and addresses in hypervigil.yml belong to different machines: %s",
 			strings.Join(in.Identity.Differs, "; ")).
-			withHint("correct the addresses in hypervigil.yml or in DNS, then reload")
+			withHint("correct the addresses in hypervigil.yml or in DNS, then run:").withCommand("%s reload", display.Program)
 	}
 	if v, renamed := in.renamed(); renamed {
 		return v
@@ -51,7 +51,7 @@ func vmIdentity(in *Input) Verdict {
 	if in.ListedID != "" && !verified.HasID(in.ListedID) {
 		holder := in.words().holder(verified)
 		return refuse("other_id", "%s has VM %s, but the policy in hypervigil.yml is for VM %s", holder, verified.VMID, in.ListedID).
-			withHint("update the file with discover --update, or correct the VM's id, then reload")
+			withHint("update the file with discover --update, or correct the VM's id, then run:").withCommand("%s reload", display.Program)
 	}
 	snap, ok := in.last()
 	if !ok {

@@ -27,7 +27,7 @@ func (st *stepper) noLadder(i *Incident) {
 	if why != "" {
 		why = " (" + why + ")"
 	}
-	st.setPhase(i, Reported, fmt.Sprintf(reportedOnly+"policy %q has no recovery action for a %s fault%s", vm.Policy, i.Fault, why))
+	st.setPhase(i, Reported, fmt.Sprintf(reportedOnly+"policy %q has no recovery action for %s faults%s", vm.Policy, i.Fault, why))
 }
 
 // reloadLadders gives the open incidents the ladders of the present configuration.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/config"
+	"github.com/hypervigil/hypervigil/internal/platform/display"
 )
 
 // Change is something that discovery has found in a cluster.
@@ -38,7 +39,10 @@ type DiscoveryFailure struct {
 const DiscoveryFails config.ChangeKind = "discovery_fails"
 
 // HowToUpdate introduces Change.Command.
-const HowToUpdate = "To update hypervigil.yml with all changes, run this command, and reload:"
+var HowToUpdate = `To update hypervigil.yml with all changes, run this command, and then "` + reloadCommand + `":`
+
+// reloadCommand ends each advice to change hypervigil.yml.
+var reloadCommand = display.Program + " reload"
 
 // Changes lists what discovery has found: warnings first, and then the newest. A change that leaves nothing to do is listed for a day.
 func Changes(cfg *config.Config, d Discovery, now time.Time) []Change {
@@ -141,7 +145,8 @@ func describeChange(c config.Change, terms Terms) Change {
 	case config.Replaced:
 		out.Warning = true
 		return say(name+" has a new ID, and is only observed", "It may have been restored from a backup, or be another machine. "+
-			"To let its policy apply again, give it the id "+c.Detail+" in hypervigil.yml, and reload. An update leaves it observed.")
+			"To let its policy apply again, give it the id "+c.Detail+" in hypervigil.yml, and run "+reloadCommand+". "+
+			"An update leaves it observed.")
 	case config.Readdressed:
 		return say(name+" has the new address "+c.Detail, "Hypervigil monitors it there. Its policy stays.")
 	case config.Unreadable, config.Skipped:

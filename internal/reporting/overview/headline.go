@@ -19,7 +19,7 @@ func headline(o *Overview) Headline {
 	downCluster := slices.IndexFunc(o.Clusters, func(c Cluster) bool { return c.State == Down })
 	switch {
 	case o.VMs.Total == 0:
-		return Headline{State: Unknown, Title: "No VMs are configured", Text: "Add your machines to hypervigil.yml and reload Hypervigil."}
+		return Headline{State: Unknown, Title: "No VMs are configured", Text: "Add your machines to hypervigil.yml, and run: " + reloadCommand}
 	case !own.UnwrittenSince.IsZero():
 		return own.ledgerHeadline("Hypervigil cannot write its ledger")
 	case needingOperator > 0:
@@ -179,7 +179,7 @@ func (o *Overview) faultlessHeadline() Headline {
 		}
 	}
 	if o.SQLServers.Total+o.Services.Total == 0 {
-		return Headline{State: Unknown, Title: healthy, Text: "Add sql_servers or services to the VMs in hypervigil.yml, and reload Hypervigil."}
+		return Headline{State: Unknown, Title: healthy, Text: "Add sql_servers or services to hypervigil.yml, and run: " + reloadCommand}
 	}
 	if o.Hypervigil.State == Unknown { // it may not learn of a fault
 		return Headline{

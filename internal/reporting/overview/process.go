@@ -74,7 +74,8 @@ func (o *Overview) AddProcess(p Process) {
 	o.Hypervigil.Rejected = p.Rejected
 	if p.RefusedReload != nil && o.Headline.State == Healthy {
 		o.Headline = Headline{
-			State: Degraded, Title: o.HowManyHealthy() + ", but a reload was refused", Text: "Correct hypervigil.yml, and reload again.",
+			State: Degraded, Title: o.HowManyHealthy() + ", but a reload was refused",
+			Text: "Correct hypervigil.yml, and run: " + reloadCommand,
 		}
 	}
 }

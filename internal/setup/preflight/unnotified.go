@@ -18,7 +18,8 @@ func (c *checks) checkNotifications() {
 var (
 	noPeople = cause{
 		Warning, checkAlerting, "Nobody is notified of alerts.", "If Hypervigil cannot recover a SQL Server, only the console shows it.",
-		finding.Say("Add a channel to notify.people in hypervigil.yml, reload Hypervigil, and try the channel:").Run("hypervigil notify test"),
+		finding.Say("Add a channel to notify.people in hypervigil.yml, and run:").Run("hypervigil reload").
+			Say("Then try the channel:").Run("hypervigil notify test"),
 	}
 	noHeartbeat = cause{
 		Warning, checkAlerting, "Nobody is notified if Hypervigil stops.",

@@ -153,5 +153,5 @@ func (s deadSender) Send(ctx context.Context, _ delivery.Message) *delivery.Fail
 }
 
 func (s deadSender) Check(context.Context) *delivery.Failure {
-	return &delivery.Failure{Answer: string(s), Remedy: "Correct the channel's settings, and reload the configuration."}
+	return &delivery.Failure{Answer: string(s), Remedy: "Correct the channel's settings, and run hypervigil reload."}
 }

@@ -196,7 +196,7 @@ func (p past) monitoredSince(m machine) time.Time {
 func (c *console) readCharts(ctx context.Context, q chart.Request) (page chart.Page, problem string) {
 	prometheus := c.State().Config.Receiver.Prometheus
 	if prometheus == nil {
-		return page, "Charts come from Prometheus. Set receiver.prometheus in hypervigil.yml to its URL, and reload."
+		return page, "Charts come from Prometheus. Set receiver.prometheus in hypervigil.yml to its URL, and run: " + display.Program + " reload"
 	}
 	select {
 	case c.charting <- struct{}{}:
