@@ -205,7 +205,9 @@ func TestNoClusterInTextsWithoutACluster(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		text, _, _ := strings.Cut(string(runbook), "\n## In a failover cluster\n")
+		text, rest, _ := strings.Cut(string(runbook), "\n## In a failover cluster\n")
+		_, laterSections, _ := strings.Cut(rest, "\n## ")
+		text += laterSections
 		for key, annotation := range annotations() {
 			if strings.HasPrefix(key, name+" ") {
 				text += "\n" + action.ReplaceAllString(layerChoice.ReplaceAllString(annotation, "$1"), " ")

@@ -10,6 +10,8 @@ import (
 var (
 	// innerWord is a word for a part that the one program does not show, or the name of a metric.
 	innerWord = regexp.MustCompile(`(?i)\b(jobs?|collectors?|scrap(e|es|ed|ing)|exporters?|receivers?|probes?|(mssql|wsfc|hyperv)_\w+)\b`)
+	// innerProgram is a program that runs inside the one program.
+	innerProgram = regexp.MustCompile(`Prometheus|Alertmanager`)
 	// innerLabel prints a label whose value is such a word.
 	innerLabel = regexp.MustCompile(`\{\{ \$labels\.(job|collector|guard) \}\}`)
 	action     = regexp.MustCompile(`\{\{.*?\}\}`)
@@ -39,6 +41,10 @@ func TestMessagesUseTheReadersWords(t *testing.T) {
 				t.Errorf("%s has the word %q: %s", key, word, text)
 			}
 		}
+		// Watchdog goes to no operator.
+		if name != "Watchdog" && innerProgram.MatchString(shown) {
+			t.Errorf("%s names a program that its reader may not have: %s", key, text)
+		}
 		if label := innerLabel.FindString(text); label != "" {
 			t.Errorf("%s shows %s", key, label)
 		}
@@ -56,7 +62,7 @@ func TestAnUrgentMessageHasACommand(t *testing.T) {
 	t.Parallel()
 	// These are about a program that fails. The way to its log depends on the installation, and the runbook has each way.
 	beginsWithALog := []string{
-		"HypervigilExporterDown", "HypervigilReceiverDown", "HypervigilNoLeader", "HypervigilProbesLost", "HypervigilRulesFailed",
+		"HypervigilExporterDown", "HypervigilReceiverDown", "HypervigilNoLeader", "HypervigilProbesLost",
 		"HypervigilNotificationsDropped", "HypervigilAlertmanagerFailing", "HypervigilServiceUnknown",
 	}
 	for key, text := range annotations() {

@@ -1,4 +1,4 @@
--- Creates Hypervigil's monitoring login on a SQL Server 2016 or later, with the least permissions. The exporter and the receiver both use it.
+-- Creates Hypervigil's monitoring login on a SQL Server 2016 or later, with the least permissions.
 -- Run this as a member of sysadmin, and again after each update of Hypervigil. Running it twice does no harm.
 --
 -- SQL Server 2014 and older are not supported: they lack sys.dm_hadr_database_replica_states.secondary_lag_seconds and the time of the last

@@ -17,7 +17,7 @@
 
     With -ServiceName, the accounts may also read those services of a guest: name the ones that hypervigil.yml lists under services.
     docs/guides/accounts.md says what each permission is for. Running it twice does no harm.
-    -Services is accepted for older instructions, and changes nothing.
+    -Services has no effect.
     Try -WhatIf first; docs/reference/limits.md says why.
 .EXAMPLE
     .\permissions.ps1 -Account CORP\hv-reader -Nodes hv1, hv2 -Guests sql01, sql02 -WhatIf

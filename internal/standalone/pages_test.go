@@ -172,7 +172,7 @@ var (
 	namedTime = regexp.MustCompile(`until (\d\d:\d\d) UTC`)
 	// ourCommand is one at the end of a description, and inRunbook one in a runbook's text.
 	ourCommand = regexp.MustCompile(`: (hypervigil(ctl)? .+)$`)
-	inRunbook  = regexp.MustCompile("(?s)What you can do\n+(?:Replace [^\n]*\n+)?1\\.[^\n]*(?:\n +[^\n]*)*?`(hypervigilctl [^`]+)`")
+	inRunbook  = regexp.MustCompile("(?s)What you can do\n+(?:Replace [^\n]*\n+)?1\\.[^\n]*(?:\n +[^\n]*)*?`(hypervigil [^`]+)`")
 )
 
 func urgent(pages []page) []page {

@@ -31,7 +31,7 @@ func Commands() map[string]Needs {
 		"generate all", "generate prometheus", "generate alertmanager", "generate rules", "generate permissions")
 	add(Needs{Config: true, Receiver: true}, "preflight", "drill", "console share", "console password", "console remove", "console close")
 	add(Needs{Receiver: true}, "status", "incidents", "explain", "evidence", "ack", "pause", "pauses", "silences", "report", "replay",
-		"runbook", "leader", "leader show", "maintenance list", "audit export", "audit verify", "reload")
+		"runbook", "leader", "leader show", "maintenance list", "audit export", "audit verify", "reload", "readings")
 	add(Needs{Receiver: true, Token: true}, "allow", "approve", "reject", "takeover", "handback", "run", "resume", "retry", "silence",
 		"unsilence", "maintenance start", "maintenance end", "leader hand-over")
 	return all
@@ -57,6 +57,15 @@ func longestFirst(commands map[string]Needs) []string {
 // The flags follow the name of the command, because nothing in a sentence shows where the arguments end.
 func (i Installation) Fit(text string) string {
 	return i.FitEscaped(text, func(s string) string { return s })
+}
+
+// FitRunbook is Fit for a runbook. Runbooks name the program hypervigil, which a site with the separate programs may not have installed.
+// Fit leaves that name alone, because a message uses it for what only hypervigil can do.
+func (i Installation) FitRunbook(text string) string {
+	if i.Program != "" {
+		text = commandStart.ReplaceAllString(text, i.Program+" $2")
+	}
+	return i.Fit(text)
 }
 
 // FitEscaped is Fit for a text in a format such as HTML. escape converts each value that is inserted.

@@ -27,7 +27,7 @@ const ApproversHeader = "X-Hypervigil-Approvers"
 
 // Installation is what commands and links depend on. An empty field changes nothing.
 type Installation struct {
-	// Program replaces hypervigilctl in commands.
+	// Program replaces hypervigilctl in commands, and in a runbook also hypervigil.
 	Program string
 	// Config is the path of hypervigil.yml.
 	Config string

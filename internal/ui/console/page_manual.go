@@ -40,7 +40,7 @@ func (c *console) runbookPage(w http.ResponseWriter, r *http.Request) {
 		c.message(w, r, http.StatusNotFound, "Runbook not found", text, docpage.Route(alertsIndex))
 		return
 	}
-	c.renderMarkdown(w, r, "runbooks/"+alert+".md", c.installation().Fit(markdown))
+	c.renderMarkdown(w, r, "runbooks/"+alert+".md", c.installation().FitRunbook(markdown))
 }
 
 // manualFile serves a page of the manual, or a script or an example as text. Its commands stay as they are, because the manual also

@@ -54,7 +54,7 @@ func (l *commandLine) addAuditVerify(ctx context.Context, group *kingpin.CmdClau
 	file := verify.Arg("file", "Exported audit log.").Required().String()
 	head := verify.Flag("head", "Expected hash of the last line, as printed by an earlier export. Needed to detect lines that are missing "+
 		"at the end.").String()
-	live := verify.Flag("live", "Compare the file with the receiver's audit log, too.").Bool()
+	live := verify.Flag("live", "Compare the file with the audit log of the running Hypervigil, too.").Bool()
 	examples(verify, "audit verify audit.jsonl --live")
 	l.run[verify.FullCommand()] = func() error {
 		report, err := verifyFile(*file, *head, l.stdout)

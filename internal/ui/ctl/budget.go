@@ -28,10 +28,10 @@ func (l *commandLine) addBudget(name string) {
 		Default(localOrInstalled(filepath.Join(config.Here().Alertmanager, "alertmanager.yml"))).PlaceHolder("FILE").String()
 	policy := c.Flag("policy", "Policy in hypervigil.yml, which sets the waiting times.").Default(config.StandardPolicy).String()
 	// The defaults are Windows Server 2016's: SameSubnetDelay 1 s, SameSubnetThreshold 10, ResiliencyDefaultPeriod 240 s.
-	delay := c.Flag("cluster.heartbeat-delay", "The cluster's SameSubnetDelay.").Default("1s").Duration()
-	threshold := c.Flag("cluster.heartbeat-threshold", "The cluster's SameSubnetThreshold: a node counts as down after this number of "+
-		"missed heartbeats.").Default("10").Uint32()
-	resiliency := c.Flag("cluster.resiliency", "The cluster's ResiliencyDefaultPeriod.").Default("240s").Duration()
+	delay := c.Flag("cluster.heartbeat-delay", "A failover cluster's SameSubnetDelay.").Default("1s").Duration()
+	threshold := c.Flag("cluster.heartbeat-threshold", "A failover cluster's SameSubnetThreshold: a node counts as down after this "+
+		"number of missed heartbeats.").Default("10").Uint32()
+	resiliency := c.Flag("cluster.resiliency", "A failover cluster's ResiliencyDefaultPeriod.").Default("240s").Duration()
 	guest := c.Flag("guest.heartbeat", "How long a host still reports the heartbeat of a crashed guest as OK. Microsoft does not document "+
 		"this time; the default is an assumption.").Default("10s").Duration()
 	l.format.flag(c)

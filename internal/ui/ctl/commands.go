@@ -56,7 +56,10 @@ func (p Program) commandLine(ctx context.Context, receiver *connection, stdout, 
 	l.topic(startHere, "Find what is wrong, before any setup", func() { l.addCheckup(ctx) })
 	l.topic(startHere, "Monitor and recover", l.addServe)
 	l.topic(startHere, "Check the setup, after each change", func() { l.addPreflight(ctx) })
-	l.topic(onCall, "Show whether anything needs you", func() { l.addStatus(ctx) })
+	l.topic(onCall, "Show whether anything needs you", func() {
+		l.addStatus(ctx)
+		l.addReadings(ctx)
+	})
 	l.topic(onCall, "Show what happened, and why", func() { l.addIncidents(ctx) })
 	l.topic(onCall, "Show what to do about an alert", l.addRunbook)
 	l.topic(onCall, "Respond to an incident", func() { l.addResponses(ctx) })
@@ -77,11 +80,11 @@ func (p Program) commandLine(ctx context.Context, receiver *connection, stdout, 
 	})
 	l.topic(setUp, "Send a test message", func() { l.addNotify(ctx) })
 	l.topic(setUp, "Complete commands with the Tab key", l.addCompletion)
-	l.topic(advanced, "Measure a recovery on your cluster", func() { l.addDrill(ctx) })
+	l.topic(advanced, "Measure a recovery on your machines", func() { l.addDrill(ctx) })
 	l.topic(advanced, "Try another policy on past events", func() { l.addReplay(ctx) })
 	l.topic(advanced, "Export or verify the audit log", func() { l.addAudit(ctx) })
-	l.topic(advanced, "Show or change which receiver leads", func() { l.addLeader(ctx) })
-	l.topic(advanced, "Move the ledger to etcd, or back", func() { l.addLedger(ctx) })
+	l.topic(advanced, "Separate programs: show or change leader", func() { l.addLeader(ctx) })
+	l.topic(advanced, "Separate programs: move ledger to etcd", func() { l.addLedger(ctx) })
 	l.addEarlierNames(ctx)
 	return l
 }

@@ -40,7 +40,7 @@ func localOrInstalled(installed string) string {
 func (l *commandLine) addConfig() {
 	group := l.app.Command("config", "Commands for hypervigil.yml.")
 	check := group.Command("check", "Check hypervigil.yml and print every error with its line. "+
-		"This does not read password files; use --config.check of the exporter and the receiver for that.")
+		"This does not read password files. For that, pass --config.check to serve, or to each of the separate programs.")
 	file := check.Arg("file", configHelp).Default(localOrInstalled(config.Here().File)).String()
 	flag := check.Flag("config", "The same as the argument, as other commands have it.").Hidden().String()
 	examples(check, "config check")

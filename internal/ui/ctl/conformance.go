@@ -25,7 +25,8 @@ func (l *commandLine) addConformance(ctx context.Context, name string) {
 	file := configFlag(c).String()
 	out := c.Flag("out", "Output folder for report.txt and report.json.").Default("conformance").String()
 	options := conformance.Options{Logger: log.NewNopLogger()}
-	c.Flag("change-vm", "VM that nobody needs, as CLUSTER/VM. Its SQL Server is ended. If it is clustered, it is also reset, "+
+	c.Flag("change-vm", "Machine that nobody needs, as CLUSTER/VM. CLUSTER is the name of its cluster or group. "+
+		"Its SQL Server is ended. In a failover cluster, it is also reset, "+
 		"moved, and made to fail.").
 		StringVar(&options.ChangeVM)
 	c.Flag("confirm", "The same VM again, to confirm.").StringVar(&options.Confirm)

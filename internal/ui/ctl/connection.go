@@ -47,10 +47,10 @@ const maxConnectionFile = 1 << 20
 
 // flags adds the flags of a command that talks to the receiver.
 func (c *connection) flags(cmd *kingpin.CmdClause) *kingpin.CmdClause {
-	cmd.Flag("receiver.url", "URL of the receiver's web listener; of several receivers all, separated by commas. "+
+	cmd.Flag("receiver.url", "URL of Hypervigil's console. With the separate programs, list all receivers, separated by commas. "+
 		"Default: url in the connection file, or "+defaultReceiver+".").
 		Envar("HYPERVIGIL_RECEIVER_URL").StringVar(&c.url)
-	cmd.Flag("http.config.file", "File with HTTP client settings in Prometheus' format, if the receiver needs TLS or a password. "+
+	cmd.Flag("http.config.file", "File with HTTP client settings in Prometheus' format, if the console needs TLS or a password. "+
 		"Default: http in the connection file.").StringVar(&c.httpConfig)
 	cmd.Flag("connection", "Connection file: YAML with url, approval_token_file (your personal token) and http (HTTP client settings). "+
 		"Default: hypervigil/connection.yml in your configuration folder (~/.config, or %AppData% on Windows), if it exists.").

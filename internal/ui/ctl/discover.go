@@ -132,11 +132,11 @@ func saveChanges(changes discover.Changes) error {
 
 // standaloneFlag adds the flag that says for which program a new configuration is. By default, hypervigil writes one for itself.
 func (p Program) standaloneFlag(c *kingpin.CmdClause) *bool {
-	return c.Flag("standalone", `Write the configuration for "hypervigil serve", and not for the exporter and the receiver. `+
+	return c.Flag("standalone", `Write the configuration for "hypervigil serve", and not for the separate programs. `+
 		"This is the default in the program hypervigil.").Default(strconv.FormatBool(p.Name == "hypervigil")).Bool()
 }
 
-const anyMachine = "A Windows machine with SQL Server, a Hyper-V host, or any node of a Hyper-V cluster, by its full name."
+const anyMachine = "A Windows machine with SQL Server, a Hyper-V host, or any node of a failover cluster, by its full name."
 
 // nodeArgument lets a command take the machine at which it begins to read, as an argument or as --node. Call the returned function
 // after parsing to get the node.
@@ -186,13 +186,13 @@ func printChanges(w io.Writer, changes discover.Changes) error {
 	}
 	if changes.Observing {
 		err := say(w, "\nA VM with \"policy: %s\" gets no command. To allow recovery, give it another policy of receiver.policies "+
-			"in the file, and reload.", config.ObservedPolicy)
+			"in the file, and run: %s reload", config.ObservedPolicy, program)
 		if err != nil {
 			return err
 		}
 	}
 	if changes.Services {
-		return say(w, "\nIf the files of Prometheus are from a release without services, no service is monitored until you run: "+
+		return say(w, "\nPrometheus needs scrape jobs for the services. To add those that are missing, run: "+
 			"hypervigilctl generate all")
 	}
 	return nil

@@ -40,14 +40,15 @@ type drillFlags struct {
 func (l *commandLine) addDrill(ctx context.Context) {
 	f := drillFlags{receiver: l.receiver}
 	c := l.app.Command("drill", "Measure how Hypervigil handles a fault on your machines. You cause the fault when the drill asks for it. "+
-		"The drill itself runs no recovery action; the receiver does, if its policy allows. It starts only if its checks pass.")
+		"The drill itself runs no recovery action. Hypervigil does, if the policy allows it. The drill starts only if its checks pass.")
 	configFlag(c).StringVar(&f.file)
-	c.Flag("vm", "VM to test, as CLUSTER/VM.").Required().StringVar(&f.vm)
+	c.Flag("vm", "Machine to test, as CLUSTER/VM. CLUSTER is the name of its cluster or group.").Required().StringVar(&f.vm)
 	c.Flag("confirm", "The same VM again, to confirm.").Required().StringVar(&f.confirm)
 	c.Flag("instance", "SQL Server instance, if the VM has several.").StringVar(&f.options.Instance)
 	c.Flag("fault", "Fault that you will cause: "+strings.Join(onsite.Faults(), ", ")+".").Required().
 		EnumVar(&f.options.Fault, onsite.Faults()...)
-	c.Flag("era", "Expected behaviour of the cluster, for the report: Windows Server 2008 R2, or current versions.").Default(drill.EraToday).
+	c.Flag("era", "Expected behaviour of a failover cluster, for the report: Windows Server 2008 R2, or current versions.").
+		Default(drill.EraToday).
 		EnumVar(&f.options.Era, drill.Eras()...)
 	l.receiver.flags(c)
 	c.Flag("prometheus.url", "URL of Prometheus. Default: "+usualPrometheus+", or the one inside hypervigil serve.").

@@ -40,7 +40,7 @@ func (l *commandLine) addExplain(ctx context.Context) {
 	explain := l.receiver.flags(l.app.Command("explain", "Show what is wrong, what Hypervigil does about it and why, and what you can do. "+
 		"For a VM, show its firing alerts and open incidents, and whether Hypervigil could recover it now."))
 	l.format.flag(explain)
-	which := explain.Arg("id", "VM, as VM or CLUSTER/VM, a node, a cluster, or an incident: "+
+	which := explain.Arg("id", "Machine, host, cluster or group, by its name. Or an incident: "+
 		"its ID, or any part of the ID that no other incident has.").
 		HintAction(l.receiver.vmHints(ctx)).Required().String()
 	all := explain.Flag("all", "List the safety checks that passed as well.").Bool()

@@ -56,14 +56,16 @@ func (l *commandLine) addMaintenance(ctx context.Context) {
 
 func (l *commandLine) addMaintenanceStart(ctx context.Context, group *kingpin.CmdClause) {
 	var request newMaintenance
-	start := group.Command("start", "Start the maintenance of a cluster, a node or VMs. Until its end, Hypervigil starts no action there "+
+	start := group.Command("start", "Start the maintenance of machines, of a host, or of a whole cluster or group. "+
+		"Until its end, Hypervigil starts no action there "+
 		"and pages nobody about it. Then it reports what is not as before.")
-	start.Flag("cluster", "The cluster. With --node or --vm it is only needed if several clusters have that name.").StringVar(&request.Cluster)
-	start.Flag("node", "Only this node, and the VMs while they run on it.").StringVar(&request.Node)
-	start.Flag("vm", "Only this VM. Repeat the flag for more.").HintAction(l.receiver.vmHints(ctx)).StringsVar(&request.VMs)
+	start.Flag("cluster", "The cluster or group. With --node or --vm, it is only needed if that name is not unique.").
+		StringVar(&request.Cluster)
+	start.Flag("node", "Only this host, and the VMs while they run on it.").StringVar(&request.Node)
+	start.Flag("vm", "Only this machine. Repeat the flag for more.").HintAction(l.receiver.vmHints(ctx)).StringsVar(&request.VMs)
 	start.Flag("for", "How long it lasts, from 1m to 24h.").Default("4h").StringVar(&request.ExpiresIn)
 	start.Flag("reason", "Reason, for other operators.").Required().StringVar(&request.Reason)
-	examples(start, `maintenance start --cluster hv-cl1 --for 4h --reason "December updates"`,
+	examples(start, `maintenance start --vm SQL01 --for 4h --reason "December updates"`,
 		`maintenance start --node HV1 --reason firmware`)
 	l.format.flag(start)
 	l.asOperator(start, func(a *api) error { return a.startMaintenance(ctx, l.stdout, request, l.format.json) })

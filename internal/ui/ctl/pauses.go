@@ -57,11 +57,11 @@ func (l *commandLine) addPauseList(ctx context.Context) {
 
 func (l *commandLine) addPause(ctx context.Context) {
 	c := l.receiver.flags(l.app.Command("pause", "Pause automatic recovery, for example during maintenance: "+
-		"everywhere, or only for one cluster, VM or recovery action. Running actions are completed."))
+		"everywhere, or only for one machine, one cluster or group, or one recovery action. Running actions are completed."))
 	var request newPause
 	l.format.flag(c)
-	c.Flag("cluster", "Pause only this cluster.").StringVar(&request.Cluster)
-	c.Flag("vm", "Pause only this VM. Add --cluster if several clusters have a VM of this name.").
+	c.Flag("cluster", "Pause only this cluster or group.").StringVar(&request.Cluster)
+	c.Flag("vm", "Pause only this machine. Add --cluster if its name is not unique.").
 		HintAction(l.receiver.vmHints(ctx)).StringVar(&request.VM)
 	c.Flag("rung", "Pause only this recovery action, such as restart_service.").StringVar(&request.Rung)
 	c.Flag("owner", "Your name.").Default(userName()).StringVar(&request.Owner)

@@ -54,10 +54,11 @@ func (l *commandLine) addRun(ctx context.Context) {
 		}
 		return a.run(ctx, l.stdin, l.stdout, f)
 	})
-	examples(c, `run live_migrate SQL01 --to HV2 --reason "firmware update of HV1"`)
+	examples(c, `run restart_service SQL01 --reason "logins hang"`, `run live_migrate SQL01 --to HV2 --reason "firmware update of HV1"`)
 	c.Arg("action", "Action, such as live_migrate.").HintOptions(manualRungs()...).Required().StringVar(&f.action)
-	c.Arg("vm", "VM, as VM or CLUSTER/VM.").HintAction(l.receiver.vmHints(ctx)).Required().StringVar(&f.vm)
-	c.Flag("to", "Node for live_migrate. Default: the best one.").PlaceHolder("NODE").StringVar(&f.request.To)
+	c.Arg("vm", "Machine. If its name is not unique, put its cluster or group before it, as in hv-cl1/SQL01.").
+		HintAction(l.receiver.vmHints(ctx)).Required().StringVar(&f.vm)
+	c.Flag("to", "Node of the failover cluster for live_migrate. Default: the best one.").PlaceHolder("NODE").StringVar(&f.request.To)
 	c.Flag("instance", "SQL Server instance for restart_service, if the VM has several.").PlaceHolder("NAME").StringVar(&f.request.Instance)
 	c.Flag("service", "Another service of the VM for restart_service, such as W3SVC.").PlaceHolder("NAME").StringVar(&f.service)
 	c.Flag("reason", "Reason, for other operators.").Required().StringVar(&f.request.Reason)

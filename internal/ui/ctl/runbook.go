@@ -30,7 +30,9 @@ func (l *commandLine) addRunbook() {
 		if cfg, err := config.Load(*file); err == nil { // the runbook may be about a file that is not valid
 			l.receiver.hasApprovers.Store(len(cfg.Receiver.Approvers) > 0)
 		}
-		_, err := io.WriteString(l.stdout, l.installation().Fit(withPlainLinks(text)))
+		site := l.installation()
+		site.Program = l.program.Name
+		_, err := io.WriteString(l.stdout, site.FitRunbook(withPlainLinks(text)))
 		return err
 	}
 }

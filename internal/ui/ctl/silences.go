@@ -32,7 +32,7 @@ func (l *commandLine) addSilences(ctx context.Context) {
 	})
 
 	var request newSilence
-	c := l.app.Command("silence", "Silence an alert, or all alerts about one thing, in Alertmanager. An alert must match each flag. "+
+	c := l.app.Command("silence", "Silence an alert, or all alerts about one thing. An alert must match each flag. "+
 		"Nobody is notified of a silenced alert, and it starts no recovery. To stop only the recovery, use pause.")
 	examples(c, `silence SQLServerBackupTooOld --vm SQL01 --for 7d --reason "backups are moved"`,
 		`silence SQLServerJobFailed --vm SQL01 --job "Nightly import" --for 3d --reason "the vendor is fixing it"`,
@@ -60,9 +60,9 @@ func (l *commandLine) selectorFlags(ctx context.Context, c *kingpin.CmdClause, s
 		flag, label, help string
 		value             *string
 	}{
-		{"cluster", "cluster", "Silence only alerts of this cluster.", &s.Cluster},
-		{"vm", "vm", "Silence only alerts of this VM. Add --cluster if several clusters have a VM of this name.", &s.VM},
-		{"node", "node", "Silence only alerts about this node. Those about its VMs go on.", &s.Node},
+		{"cluster", "cluster", "Silence only alerts of this cluster or group of machines.", &s.Cluster},
+		{"vm", "vm", "Silence only alerts of this machine. Add --cluster if its name is not unique.", &s.VM},
+		{"node", "node", "Silence only alerts about this host. Those about its VMs go on.", &s.Node},
 		{"instance", "sql_instance", "Silence only alerts about this SQL Server instance, such as MSSQLSERVER.", &s.Instance},
 		{"service", "service", "Silence only alerts about this Windows service.", &s.Service},
 		{"group", "ag", "Silence only alerts about this availability group.", &s.Group},

@@ -27,7 +27,7 @@ func (l *commandLine) addStatus(ctx context.Context) {
 		"4 if one is down or unknown, or a channel fails, and that does not need you yet, and 1 after an error. "+
 		"With --output nagios, it prints one line and has the exit statuses of a Nagios plugin."))
 	l.format.flag(c)
-	c.Flag("all", "Also show the nodes, every SQL Server and service of a large site, and the faults that ended in the last 24 h.").
+	c.Flag("all", "Also show the hosts, every SQL Server and service of a large site, and the faults that ended in the last 24 h.").
 		BoolVar(&all)
 	examples(c, "status", "status --output nagios")
 	l.withReceiver(c, func(a *api) error {

@@ -50,8 +50,8 @@ func TestRunbookCommand(t *testing.T) {
 		line, want string
 		code       int
 	}{
-		{"runbook SQLServerDown", "`hypervigil explain hv-cl1/SQL01`", exitOK},
-		{"runbook SQLServerDown --receiver.url https://ada:secret@hv:1", "`hypervigil explain --receiver.url https://hv:1 hv-cl1/SQL01`", exitOK},
+		{"runbook SQLServerDown", "`hypervigil explain SQL01`", exitOK},
+		{"runbook SQLServerDown --receiver.url https://ada:secret@hv:1", "`hypervigil explain --receiver.url https://hv:1 SQL01`", exitOK},
 		{"runbook HypervigilVMUnknown --config /srv/h.yml", "hypervigil discover --update /srv/h.yml --write", exitOK},
 		{"runbook SQLServerDwon", `runbook "SQLServerDwon" not found; did you mean SQLServerDown`, exitError},
 		{"runbook ../README", `runbook "../README" not found`, exitError},

@@ -27,7 +27,7 @@ func checkPersonName(name string) error {
 // addToken adds "token".
 func (l *commandLine) addToken() {
 	c := l.app.Command("token", "Create the personal token of an approver, and print the entry for receiver.approvers. The token is "+
-		"written beside hypervigil.yml, or into the folder receiver there.")
+		"written beside hypervigil.yml, or into the subfolder \"receiver\" if there is one.")
 	name := c.Arg("name", "Name of the person, as the audit log will show it.").Required().String()
 	file := configFlag(c).String()
 	examples(c, "token ada")
@@ -54,7 +54,7 @@ func (l *commandLine) addToken() {
 		}
 		p := &printer{w: l.stdout}
 		p.line("The token of %s is in %s. Give it only to this person, who signs in to the console with it.", *name, path)
-		p.line("Add this to the section receiver of %s, and reload Hypervigil:\n", *file)
+		p.line("Add this to the section receiver of %s, and then run \"%s reload\":\n", *file, program)
 		p.line("  approvers:\n    - {name: %q, token_file: %q}", *name, "./"+relativePath)
 		return p.err
 	}
