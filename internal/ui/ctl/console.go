@@ -157,7 +157,7 @@ func (e *consoleEdit) save() error {
 	if err != nil {
 		return err
 	}
-	const heading = "# The commands \"hypervigil console\" write this file.\n"
+	const heading = "# \"hypervigil console share\" and the related commands write this file.\n"
 	e.writePrivate(config.ConsoleFile(e.configFile), append([]byte(heading), text...))
 	return putAll(io.Discard, e.files)
 }
