@@ -55,6 +55,10 @@ func logModes(logger log.Logger, cfg *config.Config) {
 					keys = append(keys, string(mode), strings.Join(byMode[mode], ","))
 				}
 			}
+			limits := cfg.Policy(vm).AtMost
+			for _, fault := range slices.Sorted(maps.Keys(limits)) {
+				keys = append(keys, fault+"_at_most", string(limits[fault]))
+			}
 			if weaker := cfg.Weaker(cfg.Policy(vm)); len(weaker) > 0 {
 				keys = append(keys, "outside_the_lab", "observe only, because "+strings.Join(weaker, ", "))
 			}

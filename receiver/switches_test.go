@@ -58,6 +58,7 @@ func TestNoSwitchWeakensAGuardForEveryone(t *testing.T) {
 		"sample_interval": "G13 counts samples and G10 holds without a history",
 		"policies.*.mode": "of one policy", "policies.*.rungs.*": "of one policy and rung", "policies.*.ladders.*[]": "of one policy; validated by class",
 		"policies.*.clean_stop.heal_after": "of one policy: what its owner wants of a clean stop", "policies.*.health_check_timeout": "weaker: lab only",
+		"policies.*.at_most.*":        "lowers the mode for one fault class, and never raises it",
 		"policies.*.internal_level":   "of one policy: its owner opts in to a class; every guard is asked all the same",
 		"policies.*.start_replicas":   "of one policy: its owner opts in; the guests' cluster is asked, and comes first",
 		"policies.*.limits.cool_down": "weaker: lab only", "policies.*.limits.settle": "weaker: lab only", "policies.*.limits.hold": "weaker: lab only",

@@ -18,6 +18,15 @@ func (p *Policy) ModeOf(rung string) Mode {
 	return p.Mode
 }
 
+// ModeFor returns the mode of a rung against a fault class: ModeOf, limited by AtMost.
+func (p *Policy) ModeFor(fault, rung string) Mode {
+	limit, limited := p.AtMost[fault]
+	if limited {
+		return p.ModeOf(rung).AtMost(limit)
+	}
+	return p.ModeOf(rung)
+}
+
 // Ladder lists the rungs for a fault class in their order. The class internal has none unless InternalLevel is set.
 func (p *Policy) Ladder(fault string) []string {
 	if fault == "internal" && p.InternalLevel == 0 {
@@ -105,6 +114,14 @@ func (v *validator) policies() {
 			at := path + ".rungs." + rung
 			if !slices.Contains(Rungs(), rung) {
 				v.check(at, "%s is not a rung; use %s", quote(rung), oneOf(Rungs()))
+				continue
+			}
+			enum(v, at, mode, Modes())
+		}
+		for fault, mode := range byName(policy.AtMost) {
+			at := path + ".at_most." + fault
+			if !slices.Contains(FaultClasses(), fault) {
+				v.check(at, "%s is not a fault class; use %s", quote(fault), oneOf(FaultClasses()))
 				continue
 			}
 			enum(v, at, mode, Modes())

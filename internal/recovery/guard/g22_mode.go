@@ -13,7 +13,12 @@ func (in *Input) Mode() config.Mode {
 	if in.relaxed() || in.Found {
 		return config.Observe
 	}
-	return in.Policy.ModeOf(string(in.Rung)).AtMost(in.MaxMode)
+	return in.PolicyMode().AtMost(in.MaxMode)
+}
+
+// PolicyMode is how far the policy alone lets the rung go against this fault.
+func (in *Input) PolicyMode() config.Mode {
+	return in.Policy.ModeFor(string(in.Subject.Fault), string(in.Rung))
 }
 
 // relaxed reports whether limits are weaker than their defaults outside the lab.
@@ -36,7 +41,7 @@ func modeGuard() Guard {
 // mode allows it, because an operator decides.
 func modeByHand(in *Input) Verdict {
 	source := "the mode"
-	if in.Policy.ModeOf(string(in.Rung)) != in.Mode() {
+	if in.PolicyMode() != in.Mode() {
 		source = "the mode of " + in.words().beforeEntry + in.Subject.Cluster
 	}
 	switch {
@@ -61,8 +66,11 @@ func mode(in *Input) Verdict {
 	}
 	source := "the policy"
 	m := in.Mode()
-	if in.Policy.ModeOf(string(in.Rung)) != m {
+	switch {
+	case in.PolicyMode() != m:
 		source = "the configuration of " + in.Subject.Cluster
+	case in.Policy.ModeOf(string(in.Rung)) != m:
+		source = "at_most." + string(in.Subject.Fault) + " of the policy"
 	}
 	switch m {
 	case config.Observe:

@@ -21,7 +21,7 @@ func (st *stepper) confirmNeeds(i *Incident, query *evidence.Query) {
 	always := []evidence.Field{evidence.FieldLogin, evidence.FieldService, evidence.FieldHost}
 	query.Fields = evidence.Unique(guard.Needs(in), in.Rung.Needs(), always)
 	if in.Rung != "" {
-		query.Prepare = in.Policy.ModeOf(string(in.Rung)) != config.Observe && !in.Found
+		query.Prepare = in.PolicyMode() != config.Observe && !in.Found
 		if in.Rung.Kind() != config.OnService {
 			query.Via = query.Owner
 		}

@@ -77,7 +77,7 @@ func (s *State) firstActionWithHighestMode(
 			continue
 		}
 		for _, name := range policy.Ladder(string(class.Fault)) {
-			mode := policy.ModeOf(name).AtMost(s.Config.Cluster(cluster).Mode)
+			mode := policy.ModeFor(string(class.Fault), name).AtMost(s.Config.Cluster(cluster).Mode)
 			allowsMore := mode.AtMost(highest) != mode
 			if allowsMore {
 				highest = mode

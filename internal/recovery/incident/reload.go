@@ -60,16 +60,16 @@ func (st *stepper) decideAgain(i *Incident) {
 func (s *State) modeEdited(i *Incident) bool {
 	rung, _ := i.rung()
 	judged, known := guard.JudgedMode(i.Verdicts)
-	return known && judged != s.modeOf(i.VM, i.Instance, string(rung)) && !i.Phase.deciding()
+	return known && judged != s.modeOf(i.Subject, string(rung)) && !i.Phase.deciding()
 }
 
-// modeOf is how far the configuration lets a rung go for an instance or service of a listed VM.
-func (s *State) modeOf(id evidence.VM, instance, rung string) config.Mode {
-	vm, _ := s.inventory(id)
-	if vm.OnlyObserved(instance) {
+// modeOf is how far the configuration lets a rung go against a fault of a listed VM.
+func (s *State) modeOf(subject evidence.Subject, rung string) config.Mode {
+	vm, _ := s.inventory(subject.VM)
+	if vm.OnlyObserved(subject.Instance) {
 		return config.Observe
 	}
-	return s.policy(vm).ModeOf(rung).AtMost(s.Config.Cluster(id.Cluster).Mode)
+	return s.policy(vm).ModeFor(string(subject.Fault), rung).AtMost(s.Config.Cluster(subject.Cluster).Mode)
 }
 
 // reloadReadiness corrects the results of the readiness checks as far as that needs no reading. The next check, within a minute, does the
