@@ -198,11 +198,13 @@ paths:
         default: {$ref: "#/components/responses/Error"}
   /api/v1/report:
     get:
-      summary: The report about one month, with availability, outages and advice. See docs/guides/report.md.
+      summary: The report about one month, with availability, events, outages and advice. See docs/guides/report.md.
       parameters:
         - {name: month, in: query, schema: {type: string}, description: "Such as 2026-11. Default: the present month."}
         - {name: format, in: query, schema: {type: string, enum: [json, html, csv], default: json}}
-        - {name: table, in: query, schema: {type: string, enum: [availability, outages, advice], default: availability}, description: For csv.}
+        - {name: table, in: query, schema: {type: string, enum: [availability, events, outages, advice], default: availability}, description: For csv.}
+        - {name: separator, in: query, schema: {type: string, enum: [comma, semicolon, tab], default: comma}, description: For csv.}
+        - {name: decimal, in: query, schema: {type: string, enum: [point, comma]}, description: "For csv. Default: comma with a semicolon, otherwise point."}
       responses:
         "200":
           description: The report.
@@ -215,6 +217,7 @@ paths:
                   simulated: {type: boolean}
                   target_percent: {type: number}
                   availability: {type: array, items: {type: object}}
+                  events: {type: array, items: {type: object}, description: "What happened, each with what it took down."}
                   outages: {type: array, items: {type: object}}
                   advice: {type: array, items: {type: object}}
                   config: {type: string, description: The lines for hypervigil.yml that follow from the advice.}

@@ -18,11 +18,13 @@ import (
 // Month is a long script for the availability history. The receiver takes each of its steps, and records the history as in production. From some
 // minutes after a fault until some minutes before the next step, Prometheus rests, and the receiver reads seldom.
 type Month struct {
-	Spec     model.Spec
-	Mode     config.Mode
+	Spec model.Spec
+	Mode config.Mode
+	// Policies has the YAML of the policies of single VMs, without its braces. The other VMs have Mode.
+	Policies map[string]string
 	From, To time.Time
 	Zone     string
-	// Steps count from From. Besides the faults of a Script, they can have ReceiverCut and PatchNight.
+	// Steps count from From. Besides the faults of a Script, they can have ReceiverCut, PatchNight and Approval.
 	Steps   []ScriptStep
 	Changes []MonthChange
 }
@@ -31,6 +33,7 @@ type Month struct {
 const (
 	ReceiverCut = "receiver-cut" // the receiver's network fails
 	PatchNight  = "patch-night"  // a maintenance of the whole cluster
+	Approval    = "approval"     // an operator approves the plan for a VM
 )
 
 // MonthCourse is the result of a month.
@@ -71,7 +74,7 @@ type monthPlayer struct {
 
 // Play plays the month. A broken invariant is an error.
 func (m Month) Play() (MonthCourse, error) {
-	v := variant{name: "month", policy: "mode: " + string(m.Mode), watched: m.Spec.CheckHeartbeat, strict: true}
+	v := variant{name: "month", policy: "mode: " + string(m.Mode), by: m.Policies, watched: m.Spec.CheckHeartbeat, strict: true}
 	cfg, err := v.settings(m.Spec)
 	if err != nil {
 		return MonthCourse{}, err
@@ -112,6 +115,9 @@ func (p *monthPlayer) step(s ScriptStep) error {
 	case PatchNight:
 		p.patching = p.now.Add(s.For)
 		p.startMaintenance(Op{What: "cluster", For: s.For})
+		return nil
+	case Approval:
+		p.approves(Op{What: approveOnce, VM: s.Request.VM})
 		return nil
 	case ReceiverCut:
 		p.disturb(opCut, "", s.For)

@@ -97,14 +97,21 @@ func TestTheReportAgreesWithTheLab(t *testing.T) {
 	for _, o := range r.Outages {
 		text.WriteString(o.From.Format("2 15:04 ") + o.Title + ". " + o.Ending + " " + o.Response + " " + o.ResultText + "\n")
 	}
+	for _, e := range r.Events {
+		text.WriteString(e.From.Format("2 15:04 ") + e.Title + ". " + e.Impact() + ". " + e.Response + " " + e.Ending + " " + e.ResultText + "\n")
+	}
+	if len(r.Events) != 10 {
+		t.Errorf("%d events, want the nine faults of the site and its patch night:\n%s", len(r.Events), &text)
+	}
 	for _, a := range r.Advice {
 		text.WriteString(a.Title + ": " + a.Verdict.Word() + ". " + a.Reason + "\n")
 	}
 	for _, want := range []string{
-		"2 04:14 SQL02 crashed. Started by somebody else after 47 min. Hypervigil would have started it after 1 s. About 45 min saved",
-		"SQL03 did not accept logins. Recovered by itself after ", "Needless action", "SQL01 was stopped on purpose", "No alert started a recovery",
+		"2 04:14 SQL02 crashed. Started by somebody else after 47 min. Hypervigil would have started it after 1 s. Acting would have saved about 45 min",
+		"SQL03 did not accept logins. Recovered by itself after ", "Acting would have been needless", "SQL01 was stopped on purpose", "No alert started a recovery",
 		"25 02:48 The guest OS of SQL03 did not respond. Started by somebody else after 27 min. Hypervigil would have reset the VM",
 		"SQL Server crashes: Allow. In 3 of 3 cases", "SQL Server hangs: Ask first. In 1 of 1 case, the action would have been needless.",
+		"9 07:40 A Hyper-V host failed. SQL02: down for 46 s; SQL04: down for 46 s.", "11 13:02 Several servers went down at the same time",
 		"The VM loses its network: No evidence yet.",
 	} {
 		if !strings.Contains(text.String(), want) {

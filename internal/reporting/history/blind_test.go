@@ -129,8 +129,8 @@ func TestAStepBackInventsNoEnd(t *testing.T) {
 	r.answer(dial.Refused, 5*time.Minute)
 	r.answer(dial.Answered, time.Hour)
 	o := r.write().Outages(sql01, from, r.now)
-	const want = "Not over after 30 s. Hypervigil did not see the rest. Hypervigil tried to start it after 1 s."
-	if len(o) != 1 || o[0].Ending(r.now)+" "+o[0].Response() != want {
+	const want = "Hypervigil could not watch it to its end. Hypervigil tried to start it after 1 s."
+	if len(o) != 1 || history.Duration(o[0].Lasted(r.now)) != "30 s" || o[0].Ending(r.now)+" "+o[0].Response() != want {
 		t.Errorf("Outages() = %+v, want %q", o, want)
 	}
 }

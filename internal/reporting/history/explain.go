@@ -119,7 +119,10 @@ func (o Outage) withIncident(i *incident.Incident) Outage {
 		o.Plan = plan
 	}
 	o.Incident = i.ID
-	o.Fault = i.Fault
+	// A VM that boots after the loss of its host can raise any alert. Only a plan confirms such a fault.
+	if !o.HostLost() || plan.Stage != "" {
+		o.Fault = i.Fault
+	}
 	o.Closed = i.Closed()
 	o.RepairedBy = i.HealedBy
 	o.Obstacle = ""
@@ -165,7 +168,13 @@ func obstacleOf(i *incident.Incident) string {
 // planOf is the first action of an incident.
 func planOf(i *incident.Incident) Plan {
 	if n := slices.IndexFunc(i.Commands, incident.CommandRecord.Recovers); n >= 0 {
-		return Plan{Rung: i.Commands[n].Rung, At: ledgerTime(i.Commands[n].Issued), Stage: Sent}
+		first := i.Commands[n]
+		sent := Plan{Rung: first.Rung, At: ledgerTime(first.Issued), Stage: Sent, ApprovedBy: display.Cut(first.By, maxName)}
+		onlyModeAsked := first.By != "" && i.Intent.Rung == first.Rung && !i.Intent.Ask
+		if onlyModeAsked {
+			sent.Waited = max(0, first.Planned.Sub(i.Intent.At))
+		}
+		return sent
 	}
 	p := Plan{Rung: i.Intent.Rung, At: ledgerTime(i.Intent.At), Stage: WouldAct}
 	switch {

@@ -72,6 +72,13 @@ func (s Subject) server() Subject {
 	return Subject{Cluster: s.Cluster, VM: s.VM, Name: instance}
 }
 
+// ServerOfAgent returns the SQL Server of an Agent. isAgent is false for any other subject.
+func (s Subject) ServerOfAgent() (server Subject, isAgent bool) {
+	server = s.server()
+	instance := config.SQLServer{Instance: server.Name}
+	return server, s.Service && strings.EqualFold(instance.AgentServiceName(), s.Name)
+}
+
 // compare sorts by cluster, VM, kind and name. The kinds are compared in reverse, so that SQL Servers come before other services.
 func (s Subject) compare(o Subject) int {
 	return cmp.Or(cmp.Compare(s.Cluster, o.Cluster), cmp.Compare(s.VM, o.VM), cmp.Compare(o.kind(), s.kind()), cmp.Compare(s.Name, o.Name))

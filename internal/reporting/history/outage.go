@@ -22,6 +22,7 @@ type Outage struct {
 	EndUnknown bool `json:"end_unknown,omitempty"`
 
 	// The rest is from the incident, if there was one. Its page exists only within receiver.retention.closed.
+	// Fault can also be Host without such an incident; see blameLostHost.
 	Incident string         `json:"incident,omitempty"`
 	Fault    evidence.Fault `json:"fault,omitempty"`
 	Plan     Plan           `json:"plan,omitzero"`
@@ -39,6 +40,9 @@ type Plan struct {
 	Rung  remedy.Rung `json:"rung"`
 	At    time.Time   `json:"at"`
 	Stage Stage       `json:"stage"`
+	// ApprovedBy is the operator who approved a plan that was sent. Waited is how much earlier the mode act would have sent it.
+	ApprovedBy string        `json:"approved_by,omitempty"`
+	Waited     time.Duration `json:"waited_ns,omitempty"`
 }
 
 // Stage is how far a plan got.
@@ -89,7 +93,7 @@ func (o Outage) Ending(until time.Time) string {
 	case o.To.IsZero():
 		return "Not over" + after
 	case o.EndUnknown:
-		return "Not over" + after + " Hypervigil did not see the rest."
+		return "Hypervigil could not watch it to its end."
 	case o.Operator != "" && o.Fault.ByHand():
 		return "Started by " + o.Operator + ". Over" + after
 	case o.Operator != "":
@@ -121,6 +125,9 @@ func (o Outage) Response() string {
 	action := o.Plan.Rung.Brief(o.Fault)
 	switch o.Plan.Stage {
 	case Sent:
+		if o.Plan.ApprovedBy != "" && !o.Fault.ByHand() {
+			after = strings.TrimSuffix(after, ".") + ", once the operator " + o.Plan.ApprovedBy + " had approved."
+		}
 		if o.Obstacle != "" {
 			return "Hypervigil tried to " + action.Do + strings.TrimSuffix(after, ".") + ", but " + o.Obstacle + "."
 		}
@@ -131,7 +138,7 @@ func (o Outage) Response() string {
 	case WouldAct:
 		return "Hypervigil would have " + action.Did + after
 	case WouldAsk:
-		return "Hypervigil needed an approval to " + action.Do + after
+		return "Hypervigil was ready to " + action.Do + after + " That needed an approval."
 	case Rejected:
 		return "An operator rejected the plan to " + action.Do + "."
 	}

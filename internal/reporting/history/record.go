@@ -72,6 +72,7 @@ const (
 	maxSpans   = 200
 	maxOutages = 50
 	maxText    = 200 // bytes
+	maxName    = 64  // bytes
 )
 
 func (r *Record) clone() *Record {

@@ -195,6 +195,7 @@ func (r *Recorder) recordSubject(v *vmObservation, s Subject) {
 			r.edit(s).noteEndSeen()
 		}
 	}
+	r.blameLostHost(v, s)
 	// The state is set first, because explain adds the incidents to the outages that set has made.
 	for _, i := range v.incidents {
 		if v.covers(i, s) {

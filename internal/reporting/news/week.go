@@ -1,6 +1,7 @@
 package news
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,7 +30,7 @@ func Week(f Facts, period report.Period, view overview.Overview) Text {
 		alerts.line(),
 		w.observedLine(),
 		w.availabilityLine(),
-		fmt.Sprintf("Outages: %d.", w.outages),
+		w.outagesLine(),
 		fmt.Sprintf("Recoveries by Hypervigil: %d.", len(w.recovered)),
 		fmt.Sprintf("Incidents that an operator had to end: %d.", len(w.endedByOperator)),
 		"This message comes each week. If it does not, check Hypervigil and this channel.",
@@ -51,7 +52,7 @@ func verdict(view overview.Overview, alerts openAlerts, w week) string {
 		return view.Headline.Title + ", with " + display.Plural(len(alerts.summaries), "open warning")
 	case len(w.missed) > 0:
 		return fmt.Sprintf("Everything is healthy now, but %d of %d missed the target of %s",
-			len(w.missed), len(w.report.Availability), w.report.Target())
+			len(w.missed), len(w.report.Listed()), w.report.Target())
 	case w.observedPercent() < wholeWeek:
 		return fmt.Sprintf("Everything is healthy now, but Hypervigil observed only %d %% of the week", w.observedPercent())
 	}
@@ -105,31 +106,31 @@ type week struct {
 	period report.Period
 	// observed is the time in which the health was known, as an average of all SQL Servers and services.
 	observed time.Duration
-	outages  int
+	omitted  int      // outages that no event lists
 	missed   []string // the names of those that missed the target, each with its availability
-	// The IDs of incidents. One incident can explain the outages of several SQL Servers.
-	recovered, endedByOperator map[string]bool
+	// The numbers of events. One event can have several outages and incidents.
+	recovered, endedByOperator map[int]bool
 }
 
 func weekOf(r report.Report, period report.Period) week {
-	w := week{report: r, period: period, recovered: map[string]bool{}, endedByOperator: map[string]bool{}}
+	w := week{report: r, period: period, recovered: map[int]bool{}, endedByOperator: map[int]bool{}}
 	var observed report.Seconds
-	for _, a := range r.Availability {
+	for _, a := range r.Listed() {
 		observed += a.Up + a.Down + a.Stopped + a.Maintenance
-		w.outages += a.Outages
+		w.omitted += a.Omitted
 		if a.Missed() {
-			w.missed = append(w.missed, a.Label+" ("+a.Shown()+")")
+			w.missed = append(w.missed, a.Title+" ("+a.Shown()+")")
 		}
 	}
-	if len(r.Availability) > 0 {
-		w.observed = time.Duration(observed) * time.Second / time.Duration(len(r.Availability))
+	if len(r.Listed()) > 0 {
+		w.observed = time.Duration(observed) * time.Second / time.Duration(len(r.Listed()))
 	}
 	for _, o := range r.Outages {
 		switch {
 		case o.Result == report.Helped:
-			w.recovered[o.Incident] = true
+			w.recovered[o.Event] = true
 		case endedByOperator(o):
-			w.endedByOperator[o.Incident] = true
+			w.endedByOperator[o.Event] = true
 		}
 	}
 	return w
@@ -150,9 +151,29 @@ func (w week) observedLine() string {
 		w.period.From.Format(layout), w.period.To.Format(layout+" MST"), w.observedPercent())
 }
 
+// outagesLine counts the events that took something down, and lists the longest.
+func (w week) outagesLine() string {
+	events := w.report.Failures()
+	slices.SortStableFunc(events, func(a, b report.Event) int { return cmp.Compare(b.LongestDown(), a.LongestDown()) })
+	count := len(events) + w.omitted
+	shown := events[:min(len(events), maxListed)]
+	line := fmt.Sprintf("Outages: %d.", count)
+	for _, e := range shown {
+		var affected []string
+		for _, a := range e.Affected {
+			affected = append(affected, a.Text)
+		}
+		line += fmt.Sprintf("\n- %s: %s (%s).", e.From.Format("Mon 15:04"), e.Title, listed(affected))
+	}
+	if count > len(shown) {
+		line += fmt.Sprintf("\n- and %d more", count-len(shown))
+	}
+	return line
+}
+
 func (w week) availabilityLine() string {
 	var known []report.Availability // the lowest first
-	for _, a := range w.report.Availability {
+	for _, a := range w.report.Listed() {
 		if a.Percent != nil {
 			known = append(known, a)
 		}
@@ -165,10 +186,10 @@ func (w week) availabilityLine() string {
 	case len(w.missed) > 0:
 		line = "Availability below the target of " + w.report.Target() + ": " + listed(w.missed) + "."
 	case known[0].Down > 0:
-		line = fmt.Sprintf("Lowest availability: %s (%s, down for %s).", known[0].Shown(), known[0].Label, known[0].Down)
+		line = fmt.Sprintf("Lowest availability: %s (%s, down for %s).", known[0].Shown(), known[0].Title, known[0].Down)
 	}
-	if unknown := len(w.report.Availability) - len(known); unknown > 0 {
-		line += fmt.Sprintf(" It is unknown for %d of %d.", unknown, len(w.report.Availability))
+	if unknown := len(w.report.Listed()) - len(known); unknown > 0 {
+		line += fmt.Sprintf(" It is unknown for %d of %d.", unknown, len(w.report.Listed()))
 	}
 	return line
 }

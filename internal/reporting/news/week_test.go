@@ -71,6 +71,9 @@ Open warnings: 0. Silenced alerts: 1.
 Week: Mon 9 Nov 08:00 to Mon 16 Nov 08:00 UTC. Hypervigil observed 100 % of it.
 Lowest availability: 99.948 % (SQL01, down for 5 min 10 s).
 Outages: 3.
+- Thu 08:00: SQL Server SQL01 crashed (SQL01: down for 5 min).
+- Wed 08:00: SQL Server SQL01 crashed (SQL01: down for 6 s).
+- Tue 08:00: SQL Server SQL01 crashed (SQL01: down for 4 s).
 Recoveries by Hypervigil: 2.
 Incidents that an operator had to end: 1.
 This message comes each week. If it does not, check Hypervigil and this channel.`}

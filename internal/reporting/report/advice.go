@@ -2,7 +2,6 @@ package report
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -37,6 +36,18 @@ func (v Verdict) Word() string {
 	return ""
 }
 
+// mode is the mode that does what the verdict says.
+func (v Verdict) mode() config.Mode {
+	switch v {
+	case Allow:
+		return config.Act
+	case AskFirst:
+		return config.Propose
+	case NoEvidence:
+	}
+	return config.Observe
+}
+
 // minCases is how many incidents must speak for an action, with none against it. docs/guides/report.md has the rule.
 const minCases = 3
 
@@ -56,13 +67,17 @@ type Advice struct {
 	// Other incidents had no plan, or no known end.
 	Other int `json:"other"`
 
-	// rungs has an entry for each action with any evidence: first by the name of the policy, and then by that of the action.
-	rungs map[string]map[string]rungEvidence
+	withoutIncident bool            // the fault has caused an outage that had no incident
+	actions         []plannedAction // one for each case whose VM is still listed
 }
 
-// rungEvidence is what the incidents say about one action under one policy.
-type rungEvidence struct {
-	against bool // at least one incident speaks against the action
+// plannedAction is the action of a case, with what today's configuration says about it.
+type plannedAction struct {
+	cluster *config.Cluster
+	vm      *config.VirtualMachine
+	rung    string
+	// allowed says that it runs without an approval. excluded says that no mode of its policy should or could make it run.
+	allowed, excluded bool
 }
 
 // advise returns the advice for each fault class that happened or that has an action, and the lines for hypervigil.yml.
@@ -71,20 +86,21 @@ func advise(cfg *config.Config, outages []Outage) ([]Advice, string) {
 	// Only the outage that best shows how the incident ended is counted.
 	byIncident := map[string]*Outage{}
 	for n, o := range outages {
-		if o.Incident != "" && o.showsEndBetter(byIncident[o.Incident]) {
+		if o.Incident != "" && o.followed == nil && o.showsEndBetter(byIncident[o.Incident]) {
 			byIncident[o.Incident] = &outages[n]
 		}
 	}
 	possible := possibleFaults(cfg)
 	list := []Advice{}
 	for _, c := range guard.Classes() {
-		a := Advice{Fault: c.Fault, Title: titleOf(&c), rungs: map[string]map[string]rungEvidence{}}
+		a := Advice{Fault: c.Fault, Title: titleOf(&c)}
 		for _, o := range byIncident {
 			onPurpose := o.State == history.Stopped || o.State == history.Maintenance
 			if o.Fault == c.Fault && !onPurpose {
 				a.add(cfg, o)
 			}
 		}
+		a.withoutIncident = slices.ContainsFunc(outages, func(o Outage) bool { return o.Fault == c.Fault && o.Incident == "" })
 		a.conclude()
 		relevant := possible[c.Fault] || a.Verdict != NoEvidence
 		if c.Fails != "" && relevant {
@@ -124,16 +140,19 @@ func possibleFaults(cfg *config.Config) map[evidence.Fault]bool {
 	return possible
 }
 
+// titleOf names a fault class in the words of the events.
 func titleOf(c *guard.FaultClass) string {
-	what := "SQL Server"
-	if c.Fault.OfService() {
-		what = "another service"
-	}
-	title := strings.ReplaceAll(c.Fails, "%s", what)
-	if title == "" {
+	switch {
+	case c.Fails == "":
 		return ""
+	case c.NodeLost:
+		return "A Hyper-V host fails"
+	case c.GuestDead:
+		return "Windows stops responding"
+	case c.Fault.OfService():
+		return strings.ReplaceAll(c.Fails, "%s", "A job scheduler or another service")
 	}
-	return strings.ToUpper(title[:1]) + title[1:]
+	return overview.Upper(strings.ReplaceAll(c.Fails, "%s", "SQL Server"))
 }
 
 // add counts the incident of an outage as evidence for or against its action.
@@ -153,21 +172,30 @@ func (a *Advice) add(cfg *config.Config, o *Outage) {
 		a.Other++
 		return
 	}
-	if vm := cfg.VirtualMachine(o.Cluster, o.VM); vm != nil {
-		if a.rungs[vm.Policy] == nil {
-			a.rungs[vm.Policy] = map[string]rungEvidence{}
-		}
-		rung := string(o.Plan.Rung)
-		against := o.Result == Failed || o.Result == Rejected || o.Result == Needless
-		earlier := a.rungs[vm.Policy][rung]
-		a.rungs[vm.Policy][rung] = rungEvidence{against: earlier.against || against}
+	vm := cfg.VirtualMachine(o.Cluster, o.VM)
+	if vm == nil {
+		return
 	}
+	action := plannedAction{cluster: cfg.Cluster(o.Cluster), vm: vm, rung: string(o.Plan.Rung)}
+	policy := cfg.Policy(vm)
+	inLadder := slices.Contains(policy.Ladder(string(a.Fault)), action.rung)
+	possible := inLadder && !vm.OnlyObserved(o.Name)
+	action.allowed = possible && policy.ModeFor(string(a.Fault), action.rung).AtMost(action.cluster.Mode) == config.Act
+	meantToObserve := vm.Policy == config.ObservedPolicy && !policy.Acts()
+	action.excluded = !possible || meantToObserve
+	a.actions = append(a.actions, action)
 }
 
-// conclude sets Verdict and Reason from the counts. Allow needs at least minCases incidents for the action, and none against it.
+// against counts the cases that speak against the action.
+func (a *Advice) against() int { return a.Needless + a.Failed + a.Rejected }
+
+// conclude sets Verdict and Reason from the counts. Allow needs no case against the action.
+// It also needs minCases for it, unless the action is allowed already.
 func (a *Advice) conclude() {
 	good := a.Helped + a.Confirmed
-	bad := a.Needless + a.Failed + a.Rejected
+	bad := a.against()
+	allowedSomewhere := slices.ContainsFunc(a.actions, func(p plannedAction) bool { return p.allowed })
+	heldBackSomewhere := slices.ContainsFunc(a.actions, func(p plannedAction) bool { return !p.allowed })
 	var parts []string
 	for _, p := range []struct {
 		count int
@@ -177,7 +205,7 @@ func (a *Advice) conclude() {
 		{a.Failed, "the action did not help"},
 		{a.Rejected, "an operator rejected the plan"},
 		{a.Helped, "the action helped"},
-		{a.Confirmed, "the planned action was needed"},
+		{a.Confirmed, "the action did not run, but was needed"},
 	} {
 		if p.count > 0 {
 			parts = append(parts, fmt.Sprintf("In %d of %s, %s.", p.count, display.Plural(good+bad, "case"), p.text))
@@ -188,123 +216,21 @@ func (a *Advice) conclude() {
 		a.Verdict = Allow
 	case bad > 0:
 		a.Verdict = AskFirst
+	case allowedSomewhere && !heldBackSomewhere:
+		a.Verdict = Allow
+		parts = append(parts, "It is allowed already, and can stay so.")
 	case good > 0:
 		a.Verdict = AskFirst
-		parts = append(parts, fmt.Sprintf("Allow needs %d cases.", minCases))
-	case a.Other > 0:
+		parts = append(parts, fmt.Sprintf("That is too few: \"Allow\" needs %d cases.", minCases))
+		if allowedSomewhere {
+			parts = append(parts, "Where it is allowed already, it can stay so.")
+		}
+	case a.Other > 0, a.withoutIncident:
 		a.Verdict = NoEvidence
-		parts = []string{display.Plural(a.Other, "incident") + " had no planned action, or no known end."}
+		parts = []string{"It happened, but did not show whether an action of Hypervigil helps."}
 	default:
 		a.Verdict = NoEvidence
-		parts = []string{"The month had no such incident."}
+		parts = []string{"The month had no such event."}
 	}
 	a.Reason = strings.Join(parts, " ")
-}
-
-// configLines returns the YAML that changes the policies under which the evidence was gathered. It never takes back an action that
-// already has the mode act, and only warns about it in a comment.
-//
-// A policy gives a mode to an action, not to a fault. So allowing an action for one fault would allow it for all. The lines therefore
-// also shorten the ladders of the faults whose evidence does not justify the action.
-func configLines(cfg *config.Config, advice []Advice) string {
-	var b strings.Builder
-	warnings := ""
-	for _, name := range slices.Sorted(maps.Keys(cfg.Receiver.Policies)) {
-		warnings += policyWarnings(name, cfg.Receiver.Policies[name], advice)
-		if lines := policyLines(name, cfg.Receiver.Policies[name], advice); lines != "" {
-			fmt.Fprintf(&b, "    %q:\n%s", name, lines)
-		}
-	}
-	if b.Len() == 0 {
-		return warnings
-	}
-	text := "receiver:\n  policies:\n" + b.String() + warnings
-	if len(cfg.ApproverNames()) == 0 && slices.ContainsFunc(advice, func(a Advice) bool { return a.Verdict == AskFirst }) {
-		text += "# Only receiver.approvers can approve a proposed action, and there are none yet.\n"
-	}
-	for _, c := range cfg.Clusters {
-		if c.Mode != config.Act {
-			kind := overview.Upper(overview.TermsOf(c.RunsOn).Cluster)
-			text += fmt.Sprintf("# %s %s has the mode %s, which limits every policy.\n", kind, c.Name, c.Mode)
-		}
-	}
-	return text
-}
-
-// ConfigNote introduces Config.
-func (r Report) ConfigNote() string {
-	if strings.HasPrefix(r.Config, "#") { // the YAML has only comments
-		return "It changes no line of hypervigil.yml, but note this:"
-	}
-	return "To follow it, merge these lines into hypervigil.yml:"
-}
-
-// policyWarnings is a comment for each action that runs without an approval, although a case under this policy speaks against it.
-func policyWarnings(name string, p *config.Policy, advice []Advice) (lines string) {
-	for _, a := range advice {
-		for _, rung := range slices.Sorted(maps.Keys(a.rungs[name])) {
-			runsWithoutApproval := p.ModeOf(rung) == config.Act && slices.Contains(p.Ladder(string(a.Fault)), rung)
-			if a.rungs[name][rung].against && runsWithoutApproval {
-				lines += fmt.Sprintf("# %s: a case speaks against %s, which policy %q allows.\n", a.Title, rung, name) +
-					fmt.Sprintf("# With \"%s: propose\" under its rungs, Hypervigil asks first, for every kind of fault.\n", rung)
-			}
-		}
-	}
-	return lines
-}
-
-// advisedModes returns the mode that the advice gives each action of a policy, with the titles of the faults that justify it.
-// An action that one fault justifies is allowed, whatever the others say.
-func advisedModes(name string, p *config.Policy, advice []Advice) (modes map[string]config.Mode, why map[string][]string) {
-	modes = map[string]config.Mode{}
-	why = map[string][]string{}
-	for _, a := range advice {
-		if a.Verdict != Allow {
-			continue
-		}
-		for rung := range a.rungs[name] {
-			modes[rung] = config.Act
-			why[rung] = append(why[rung], a.Title)
-		}
-	}
-	// This second pass must come after the first, because it skips the actions that the first has allowed.
-	for _, a := range advice {
-		if a.Verdict != AskFirst {
-			continue
-		}
-		for rung := range a.rungs[name] {
-			if modes[rung] != config.Act && p.ModeOf(rung) != config.Act {
-				modes[rung] = config.Propose
-				why[rung] = append(why[rung], a.Title)
-			}
-		}
-	}
-	return modes, why
-}
-
-// policyLines are the changes of one policy: the new modes, and the ladders that must lose an action because of them.
-func policyLines(name string, p *config.Policy, advice []Advice) string {
-	modes, why := advisedModes(name, p, advice)
-	var rungs, ladders string
-	for _, rung := range slices.Sorted(maps.Keys(modes)) {
-		if modes[rung] != p.ModeOf(rung) {
-			rungs += fmt.Sprintf("        %s: %s # %s\n", rung, modes[rung], strings.Join(why[rung], "; "))
-		}
-	}
-	for _, a := range advice {
-		ladder := p.Ladder(string(a.Fault))
-		newlyAllowed := func(rung string) bool { return modes[rung] == config.Act && p.ModeOf(rung) != config.Act }
-		justified := a.Verdict == Allow && len(a.rungs[name]) > 0
-		if n := slices.IndexFunc(ladder, newlyAllowed); n >= 0 && !justified {
-			kept := strings.Join(ladder[:n], ", ")
-			ladders += fmt.Sprintf("        %s: [%s] # %s: %s would run without an approval\n", a.Fault, kept, a.Title, ladder[n])
-		}
-	}
-	if rungs != "" {
-		rungs = "      rungs:\n" + rungs
-	}
-	if ladders != "" {
-		ladders = "      ladders:\n" + ladders
-	}
-	return rungs + ladders
 }

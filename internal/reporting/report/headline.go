@@ -7,26 +7,47 @@ import (
 	"strings"
 
 	"github.com/hypervigil/hypervigil/internal/platform/display"
+	"github.com/hypervigil/hypervigil/internal/reporting/history"
 	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 )
 
 // The notes below the parts of a report, in every format for people.
 const (
-	NoteSimulated    = "Simulated: the lab has made up at least a part of this month. It says nothing about a real SQL Server."
-	NoteAvailability = "Available is the part of the counted time in which a login or a service's check succeeded. " +
-		"\"Down if allowed\" is an estimate."
-	NoteAdvice  = "The advice follows from this month alone, and changes nothing by itself."
-	NoteOutages = "Hypervigil recorded each plan at the time. Differences are estimates: they assume that the first action helps, " +
-		"within 2 min for a service and 7 min for a VM."
+	NoteSimulated = "Simulated: the lab has made up at least a part of this month. It says nothing about a real SQL Server."
+	NoteAdvice    = "\"Allow\": Hypervigil repairs this by itself. \"Ask first\": it waits for an operator's approval. " +
+		"The advice follows from this month alone, and changes nothing by itself."
+	NoteEvents = "\"After\" counts from the beginning of the outage. Savings are estimates: they assume that the first action helps, " +
+		"and takes 2 min for a service or 7 min for a whole machine."
+
+	noteAvailability = "\"Available\" is the share of the counted time in which it answered. " +
+		"\"With automatic recovery\" estimates the downtime if Hypervigil had always been allowed to act. A needless action makes it longer."
+	noteAgent = " A job scheduler (SQL Server Agent) runs scheduled work, such as backups. It is listed only if it was out while its " +
+		"SQL Server worked. Its figures include the times when both were down."
 )
+
+// AvailabilityNote explains the table of availability.
+func (r *Report) AvailabilityNote() string {
+	for _, a := range r.Listed() {
+		_, isAgent := a.ServerOfAgent()
+		if isAgent {
+			return noteAvailability + noteAgent
+		}
+	}
+	return noteAvailability
+}
+
+// Failures lists the events that count as downtime.
+func (r *Report) Failures() []Event {
+	return slices.DeleteFunc(slices.Clone(r.Events), func(e Event) bool { return e.State != history.Down })
+}
 
 // Headline is the result of the month: Degraded if a subject missed the target, and Unknown if no time counts.
 func (r *Report) Headline() overview.Headline {
 	h := overview.Headline{Title: r.Title, Text: r.Text, State: overview.Unknown}
 	switch {
-	case slices.ContainsFunc(r.Availability, Availability.Missed):
+	case slices.ContainsFunc(r.Listed(), Availability.Missed):
 		h.State = overview.Degraded
-	case slices.ContainsFunc(r.Availability, func(a Availability) bool { return a.MetTarget != nil }):
+	case slices.ContainsFunc(r.Listed(), func(a Availability) bool { return a.MetTarget != nil }):
 		h.State = overview.Healthy
 	}
 	return h
@@ -46,9 +67,9 @@ func (r *Report) Target() string { return strconv.FormatFloat(r.TargetPercent, '
 // Omissions says which subjects had more outages than the report lists.
 func (r *Report) Omissions() []string {
 	var list []string
-	for _, a := range r.Availability {
+	for _, a := range r.Listed() {
 		if a.Omitted > 0 {
-			list = append(list, fmt.Sprintf("%s had %d more outages, which are not listed. Its availability includes them.", a.Label, a.Omitted))
+			list = append(list, fmt.Sprintf("%s had %d more outages, which are not listed. Its availability includes them.", a.Title, a.Omitted))
 		}
 	}
 	return list
@@ -58,7 +79,7 @@ func (r *Report) Omissions() []string {
 type tally struct{ all, met, unknown int }
 
 func (r *Report) tallies() (servers, services tally) {
-	for _, a := range r.Availability {
+	for _, a := range r.Listed() {
 		t := &servers
 		if a.Service {
 			t = &services
@@ -96,36 +117,40 @@ func (r *Report) title() string {
 
 func (r *Report) text() string {
 	if len(r.Availability) == 0 {
-		return "The history begins with the first start of a receiver that keeps it, and is kept for receiver.report.keep_months."
+		return "The history begins with the first start of Hypervigil. The setting receiver.report.keep_months says how long it is kept."
 	}
 	var parts []string
-	servers, services := r.tallies()
-	if servers.all > 0 && services.all > 0 {
-		parts = append(parts, services.metOfAll("other service")+" met it.")
-	}
 	var worst Availability
 	var counted, unseen Seconds
-	for _, a := range r.Availability {
+	for _, a := range r.Listed() {
 		if a.Down > worst.Down {
 			worst = a
 		}
 		counted += a.Up + a.Down
 		unseen += a.Unknown + a.NotRunning + a.Unrecorded
 	}
+	failures := len(r.Failures())
+	if failures > 0 && len(r.Omissions()) == 0 {
+		parts = append(parts, display.Plural(failures, "event")+" caused unplanned downtime.")
+	}
 	if worst.Down == 0 {
 		parts = append(parts, "No outage was seen.")
 	} else {
-		parts = append(parts, worst.Label+" was down for the longest time: "+worst.Down.String()+".")
+		parts = append(parts, "Most downtime: "+worst.Title+", "+worst.Down.String()+" in all.")
 	}
 	if worst.DownIfAllowed < worst.Down {
-		parts = append(parts, "Allowed actions would have cut this to an estimated "+worst.DownIfAllowed.String()+".")
+		parts = append(parts, "Automatic recovery would have cut this to an estimated "+worst.DownIfAllowed.String()+".")
 	}
 	needless := 0
 	for _, a := range r.Advice {
 		needless += a.Needless
 	}
 	if needless > 0 {
-		parts = append(parts, display.Plural(needless, "action")+" would have been needless.")
+		parts = append(parts, "In "+display.Plural(needless, "case")+", acting would have been needless.")
+	}
+	servers, services := r.tallies()
+	if servers.all > 0 && services.all > 0 {
+		parts = append(parts, services.metOfAll("other service")+" met the target.")
 	}
 	total := counted + unseen
 	if unseen*100 > total { // more than 1 %

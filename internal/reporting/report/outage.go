@@ -35,7 +35,12 @@ type Outage struct {
 	Response   string `json:"response"`
 	ResultText string `json:"result_text"`
 
+	// Event is the number of its event in the report.
+	Event int `json:"event,omitempty"`
+
 	record history.Outage
+	// followed is the outage of its SQL Server, if this is an Agent that was only out together with it.
+	followed *Outage
 }
 
 // Result compares what happened with what Hypervigil did, or would have done in mode act.
@@ -46,12 +51,19 @@ const (
 	Helped   Result = "helped"   // its action ended the fault
 	Failed   Result = "failed"   // its action did not
 	Saving   Result = "saving"   // its action would have ended the outage sooner
+	Sooner   Result = "sooner"   // its action would have begun before the repair, which was too quick for an estimate
 	Needless Result = "needless" // the fault ended soon without its action
 	Rejected Result = "rejected" // an operator rejected its plan
 	Limited  Result = "limited"  // a limit would have stopped its action, because of earlier ones
 	NoChange Result = "no_change"
 	Pending  Result = "pending" // the incident is still open
 )
+
+// against reports whether the result speaks against the action.
+func (r Result) against() bool { return r == Failed || r == Needless || r == Rejected }
+
+// plannedText is the result of a stop on purpose, and of a maintenance.
+const plannedText = "Does not count as downtime"
 
 // usualAction is how long an action is assumed to take if its fault class does not say so.
 const usualAction = 2 * time.Minute
@@ -108,6 +120,8 @@ func (r *Report) compare(o *Outage, end time.Time, simulated *limits) (Result, S
 		return Pending, 0
 	case stage == "", o.Fault.ByHand(): // Hypervigil made no plan of its own
 		return NoChange, 0
+	case record.Helped() && o.State == history.Down: // the mode act would have saved the wait for an approval
+		return Helped, -r.overlap(latest(o.Plan.At.Add(-o.Plan.Waited), record.From), earliest(o.Plan.At, end))
 	case record.Helped():
 		return Helped, 0
 	case stage == history.Sent:
@@ -124,6 +138,8 @@ func (r *Report) compare(o *Outage, end time.Time, simulated *limits) (Result, S
 		return Needless, 0
 	case wouldAct && saved > 0:
 		return Saving, -saved
+	case wouldAct && record.Confirmed() && r.overlap(o.Plan.At, end) > 0:
+		return Sooner, 0
 	case !record.Closed:
 		return Pending, 0
 	}
@@ -133,25 +149,49 @@ func (r *Report) compare(o *Outage, end time.Time, simulated *limits) (Result, S
 func (o *Outage) resultText() string {
 	switch o.Result {
 	case Helped:
-		return "Action helped"
+		if o.Difference < 0 {
+			return "The action helped, but waiting for the approval cost " + (-o.Difference).String()
+		}
+		return "The action helped"
 	case Failed:
-		return "Action did not help"
+		return "The action did not help"
 	case Saving:
-		return "About " + (-o.Difference).String() + " saved"
+		return "Acting would have saved about " + (-o.Difference).String()
+	case Sooner:
+		return "Acting would have saved up to " + history.Duration(o.To.Sub(latest(o.Plan.At, o.From)))
 	case Needless:
 		if o.Difference > 0 {
-			return "Needless action, up to " + o.Difference.String() + " longer"
+			return "Acting would have been needless, and cost up to " + o.Difference.String() + " more"
 		}
-		return "Needless action"
+		return "Acting would have been needless"
 	case Rejected:
-		return "Plan rejected"
+		return "The action was rejected"
 	case Limited:
-		return "No change: an action limit applies"
+		return "No saving: it came too soon after other actions"
 	case Pending:
-		return "Incident still open"
+		return "Too early to rate"
 	case NoChange:
 	}
-	return "No change"
+	return o.whyNoChange()
+}
+
+// whyNoChange is the result of an outage for which the report claims neither a gain nor a loss.
+func (o *Outage) whyNoChange() string {
+	switch {
+	case o.State == history.Stopped, o.State == history.Maintenance, o.State == history.Up:
+		return plannedText
+	case o.To.IsZero():
+		return "Too early to rate"
+	case o.EndUnknown:
+		return "Not rated: its end is not known"
+	case o.record.Operator != "":
+		return "Not rated: an operator decided"
+	case o.Plan.Stage == history.WouldAsk:
+		return "No saving: this action always needs an approval"
+	case o.RepairedBy == incident.ByHypervigil:
+		return "Ended by the action for another event"
+	}
+	return "Ended without Hypervigil"
 }
 
 // limits finds the plans that could not have run. In mode observe, no action counts for the cool-down and the limits (G14, G15).

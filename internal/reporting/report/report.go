@@ -50,8 +50,9 @@ type Report struct {
 	TargetPercent float64 `json:"target_percent"`
 	Title         string  `json:"title"`
 	Text          string  `json:"text"`
-	// Availability has the lowest first, and Outages the oldest.
+	// Availability has the lowest first, and Events and Outages the oldest. People are shown Listed and Events.
 	Availability []Availability `json:"availability"`
+	Events       []Event        `json:"events"`
 	Outages      []Outage       `json:"outages"`
 	Advice       []Advice       `json:"advice"`
 	// Config has the lines for hypervigil.yml that follow from the advice; empty if nothing has to change.
@@ -62,6 +63,10 @@ type Report struct {
 type Availability struct {
 	history.Subject
 	Label string `json:"label"`
+	// Title is Label for a reader who does not know the names of Windows services.
+	Title string `json:"title"`
+	// Folded says that this is an Agent that was only out together with its SQL Server.
+	Folded bool `json:"folded,omitempty"`
 	// Percent and MetTarget are nil if no time counts.
 	Percent   *float64 `json:"percent"`
 	MetTarget *bool    `json:"met_target"`
@@ -80,6 +85,8 @@ type Availability struct {
 	Omitted int `json:"omitted_outages,omitempty"`
 	// DownIfAllowed is an estimate of Down in mode act.
 	DownIfAllowed Seconds `json:"estimated_down_if_allowed_seconds"`
+	// Sooner counts the outages whose saving is missing from that estimate, because it is too small to estimate.
+	Sooner int `json:"sooner_outages,omitempty"`
 }
 
 // Seconds is a duration in whole seconds.
@@ -94,7 +101,7 @@ func Of(b *history.Book, cfg *config.Config, p Period) Report {
 	settings := cfg.Receiver.Report
 	r := Report{
 		Month: p.From.Format(MonthFormat), TimeZone: settings.TimeZone, Period: p, Until: p.To, Simulated: b.Simulated(p.From),
-		TargetPercent: settings.TargetPercent, Availability: []Availability{}, Outages: []Outage{},
+		TargetPercent: settings.TargetPercent, Availability: []Availability{}, Events: []Event{}, Outages: []Outage{},
 	}
 	if b.Until.Before(p.To) {
 		r.Until = latest(b.Until, p.From).In(p.From.Location()).Truncate(time.Second)
@@ -113,6 +120,7 @@ func Of(b *history.Book, cfg *config.Config, p Period) Report {
 	slices.SortStableFunc(r.Outages, func(a, b Outage) int { return a.record.From.Compare(b.record.From) })
 	r.describe(cfg, b.Until)
 	r.countOutages()
+	r.findEvents(b)
 	r.sortAvailability()
 	if len(cfg.Clusters) > 1 {
 		r.nameClusters()
@@ -127,6 +135,7 @@ func availabilityOf(s history.Subject, t history.Totals, target float64, omitted
 	a := Availability{
 		Subject:       s,
 		Label:         s.String(),
+		Title:         plainName(s),
 		Up:            seconds(t.Up),
 		Down:          seconds(t.Down),
 		Stopped:       seconds(t.Stopped),
@@ -148,19 +157,28 @@ func availabilityOf(s history.Subject, t history.Totals, target float64, omitted
 	return a
 }
 
+func (r *Report) availabilityBySubject() map[history.Subject]*Availability {
+	rows := map[history.Subject]*Availability{}
+	for n := range r.Availability {
+		rows[r.Availability[n].Subject] = &r.Availability[n]
+	}
+	return rows
+}
+
 // countOutages adds the number of outages, and their estimated differences, to the availability of each subject.
 func (r *Report) countOutages() {
-	bySubject := map[history.Subject]*Availability{}
-	for n := range r.Availability {
-		bySubject[r.Availability[n].Subject] = &r.Availability[n]
-	}
-	last := map[history.Subject]history.Outage{}
-	for _, o := range r.Outages {
-		a := bySubject[o.Subject]
-		if o.State == history.Down && !o.record.Continues(last[o.Subject]) {
+	rows := r.availabilityBySubject()
+	last := map[history.Subject]*Outage{}
+	for n := range r.Outages {
+		o := &r.Outages[n]
+		a := rows[o.Subject]
+		if o.State == history.Down && !o.continues(last[o.Subject]) {
 			a.Outages++
 		}
-		last[o.Subject] = o.record
+		if o.Result == Sooner {
+			a.Sooner++
+		}
+		last[o.Subject] = o
 		a.DownIfAllowed = max(0, a.DownIfAllowed+o.Difference)
 	}
 }
@@ -182,6 +200,10 @@ func (r *Report) sortAvailability() {
 func (r *Report) nameClusters() {
 	for n, a := range r.Availability {
 		r.Availability[n].Label += " (" + a.Cluster + ")"
+		r.Availability[n].Title += " (" + a.Cluster + ")"
+	}
+	for n, e := range r.Events {
+		r.Events[n].Title += " (" + e.Cluster + ")"
 	}
 	for n, o := range r.Outages {
 		r.Outages[n].Title += " (" + o.Cluster + ")"
@@ -211,7 +233,7 @@ func (a Availability) NotCounted() []string {
 	}{
 		{a.Stopped, "stopped on purpose"},
 		{a.Maintenance, "in maintenance"},
-		{a.Unknown, "not visible"},
+		{a.Unknown, "not visible to Hypervigil"},
 		{a.NotRunning, "Hypervigil not running"},
 		{a.Unrecorded, "not monitored"},
 	} {
@@ -227,8 +249,10 @@ func (a Availability) IfAllowed() string {
 	switch {
 	case a.DownIfAllowed != a.Down:
 		return "about " + a.DownIfAllowed.String()
+	case a.Sooner > 0:
+		return "less than " + a.Down.String()
 	case a.Down > 0:
-		return "no change"
+		return "the same"
 	}
 	return ""
 }

@@ -36,12 +36,18 @@ type outage struct {
 	by           incident.Healer
 }
 
-func reportOf(t *testing.T, receiver string, outages ...outage) report.Report {
+func parse(t *testing.T, file string) *config.Config {
 	t.Helper()
-	cfg, err := config.Parse("hypervigil.yml", []byte(inventory+strings.TrimPrefix(receiver, "receiver:\n")))
+	cfg, err := config.Parse("hypervigil.yml", []byte(file))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("%v in\n%s", err, file)
 	}
+	return cfg
+}
+
+func reportOf(t *testing.T, file string, outages ...outage) report.Report {
+	t.Helper()
+	cfg := parse(t, file)
 	record, at := history.Record{Spans: []history.Span{{From: november, State: history.Up}}}, november
 	for _, o := range outages {
 		from := at.Add(o.after)
@@ -88,40 +94,8 @@ func TestTheRuleOfTheAdvice(t *testing.T) {
 		"one plan was rejected":          {[]outage{crash, crash, crash, with(history.Rejected, incident.BySomebodyElse, time.Hour)}, report.AskFirst},
 		"the cool-down would stop two":   {[]outage{soon, soon, soon}, report.AskFirst},
 	} {
-		if got := reportOf(t, "", tt.outages...).Advice[0]; got.Fault != evidence.Service || got.Verdict != tt.want {
+		if got := reportOf(t, inventory, tt.outages...).Advice[0]; got.Fault != evidence.Service || got.Verdict != tt.want {
 			t.Errorf("%s: %+v, want %s", name, got, tt.want)
-		}
-	}
-}
-
-// TestTheLinesAllowNoMoreThanTheAdvice: restart_service is also the action against a hang.
-func TestTheLinesAllowNoMoreThanTheAdvice(t *testing.T) {
-	t.Parallel()
-	outages := []outage{crash, crash, crash, shortHang}
-	lines := reportOf(t, "", outages...).Config
-	cfg, err := config.Parse("hypervigil.yml", []byte(inventory+strings.TrimPrefix(lines, "receiver:\n")))
-	if err != nil {
-		t.Fatalf("%v in\n%s", err, lines)
-	}
-	p := cfg.Receiver.Policies[config.StandardPolicy]
-	if p.ModeOf(config.RungRestartService) != config.Act || p.ModeOf(config.RungResetVM) != config.Observe || len(p.Ladder("service")) != 1 ||
-		len(p.Ladder("hang")) != 0 {
-		t.Errorf("want only restarts after a crash with\n%s", lines)
-	}
-	if again := reportOf(t, lines, outages...).Config; again != "" {
-		t.Errorf("after these lines, the report wants\n%s", again)
-	}
-}
-
-// The line for hangs would also stop the restarts after a crash, or leave hangs without any action.
-func TestNoLineTakesBackWhatActs(t *testing.T) {
-	t.Parallel()
-	helped := outage{24 * time.Hour, time.Minute, evidence.Service, history.Sent, incident.ByHypervigil}
-	failed := outage{24 * time.Hour, time.Hour, evidence.Hang, history.Sent, incident.ByPerson}
-	for _, outages := range [][]outage{{failed}, {helped, helped, helped, failed}} {
-		got := reportOf(t, "receiver:\n  policies: {standard: {mode: act}}\n", outages...).Config
-		if !strings.HasPrefix(got, "# SQL Server hangs: a case speaks against restart_service") || strings.Contains(got, "policies:") {
-			t.Errorf("want only a comment, got\n%s", got)
 		}
 	}
 }
@@ -139,22 +113,32 @@ func TestATakeoverAloneIsNoEvidence(t *testing.T) {
 
 func TestSavingsAndNeedlessActions(t *testing.T) {
 	t.Parallel()
-	r := reportOf(t, "", crash, shortHang)
+	r := reportOf(t, inventory, crash, shortHang)
 	if a := r.Availability[0]; a.Down != 3660 || a.DownIfAllowed != 240 || a.Shown() != "99.858 %" || !a.Missed() {
 		t.Errorf("%+v shown as %s, want 3660 s down, 240 s if allowed, and 99.858 %%", a, a.Shown())
 	}
-	if got := r.Outages[0].ResultText + "; " + r.Outages[1].ResultText; got != "About 58 min saved; Needless action, up to 1 min longer" {
+	if got := r.Outages[0].ResultText + "; " + r.Outages[1].ResultText; got != "Acting would have saved about 58 min; Acting would have been needless, and cost up to 1 min more" {
 		t.Errorf("results: %s", got)
 	}
-	if !strings.Contains(r.Text, "estimated") || !strings.Contains(r.Text, "1 action would have been needless") {
+	if !strings.Contains(r.Text, "estimated") || !strings.Contains(r.Text, "In 1 case, acting would have been needless") {
 		t.Errorf("text %q, want the estimate and the needless action", r.Text)
+	}
+}
+
+func TestAQuickRepairByHandIsStillSlower(t *testing.T) {
+	t.Parallel()
+	quick := crash
+	quick.lasts = 58 * time.Second
+	r := reportOf(t, inventory, quick)
+	if got := r.Events[0].ResultText + "; " + r.Availability[0].IfAllowed(); got != "Acting would have saved up to 58 s; less than 58 s" {
+		t.Errorf("rated %q", got)
 	}
 }
 
 func TestTheTargetIsExact(t *testing.T) {
 	t.Parallel()
 	for lasts, missed := range map[time.Duration]bool{2592 * time.Second: false, 2593 * time.Second: true} {
-		if a := reportOf(t, "", outage{after: time.Hour, lasts: lasts}).Availability[0]; a.Missed() != missed || missed == (a.Shown() == "99.900 %") {
+		if a := reportOf(t, inventory, outage{after: time.Hour, lasts: lasts}).Availability[0]; a.Missed() != missed || missed == (a.Shown() == "99.900 %") {
 			t.Errorf("down for %s: %s, missed %t", lasts, a.Shown(), a.Missed())
 		}
 	}

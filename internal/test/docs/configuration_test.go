@@ -142,7 +142,11 @@ func TestEveryFieldIsDescribed(t *testing.T) {
 		if d[0] == "none" && namesDefault.MatchString(d[1]) {
 			t.Errorf("reference/configuration.md says that %s has no default, and names one in its description", f.path)
 		}
-		for _, word := range allowed(f.value.Type()) {
+		words := allowed(f.value.Type())
+		if f.path == "receiver.policies.NAME.at_most" { // it has the type of rungs, with other keys
+			words = config.FaultClasses()
+		}
+		for _, word := range words {
 			if !strings.Contains(d[1], "`"+word+"`") {
 				t.Errorf("reference/configuration.md does not say that %s may be %s", f.path, word)
 			}

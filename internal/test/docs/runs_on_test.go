@@ -66,6 +66,7 @@ var mayAskForLayer = map[string]string{
 	"recovery/incident/sample.go":              "only a cluster's sample needs a quorum",
 	"recovery/incident/state.go":               "which samples the start waits for",
 	"reporting/history/health.go":              "only an alert shows a loss of power",
+	"reporting/history/lost_host.go":           "only a cluster brings the VMs of a lost host back",
 	"setup/checkup/checkup.go":                 "settings of a standalone host",
 	"setup/checkup/leftout.go":                 "a cluster of one node",
 	"setup/conformance/changes.go":             "restores the role",

@@ -1,16 +1,12 @@
 package console
 
 import (
-	"cmp"
 	"slices"
-	"time"
 
 	"github.com/hypervigil/hypervigil/internal/reporting/history"
 	"github.com/hypervigil/hypervigil/internal/reporting/overview"
+	"github.com/hypervigil/hypervigil/internal/reporting/report"
 )
-
-// agentLag is how much sooner an Agent may stop than its SQL Server, and how much later it may be back.
-const agentLag = 3 * time.Minute
 
 // serverOf returns the SQL Server of an Agent. It is false for any other subject.
 func (p past) serverOf(s history.Subject) (history.Subject, bool) {
@@ -34,19 +30,8 @@ func (p past) ownOutages(s history.Subject) []history.Outage {
 	}
 	ofServer := p.Book.Outages(server, p.From, p.now)
 	return slices.DeleteFunc(outages, func(ofAgent history.Outage) bool {
-		return slices.ContainsFunc(ofServer, func(o history.Outage) bool { return p.explains(o, ofAgent) })
+		return slices.ContainsFunc(ofServer, func(o history.Outage) bool { return report.AgentFollowed(o, ofAgent, p.now) })
 	})
-}
-
-// explains reports whether an Agent was only out together with its SQL Server.
-func (p past) explains(ofServer, ofAgent history.Outage) bool {
-	serverBack := cmp.Or(ofServer.To, p.now)
-	if ofServer.State == history.Up || ofAgent.From.After(serverBack) {
-		return false
-	}
-	stoppedSooner := ofServer.From.Sub(ofAgent.From)
-	backLater := cmp.Or(ofAgent.To, p.now).Sub(serverBack)
-	return stoppedSooner <= agentLag && backLater <= agentLag
 }
 
 // onlyFollowedItsServer reports whether a subject is an Agent that had no outage of its own.

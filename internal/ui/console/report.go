@@ -84,12 +84,16 @@ func (c *console) reportFile(w http.ResponseWriter, r *http.Request) {
 	format := cmp.Or(r.FormValue("format"), "json")
 	table := cmp.Or(r.FormValue("table"), "availability")
 	rows, known := reportTables[table]
+	style, err := csvStyleOf(r.FormValue("separator"), r.FormValue("decimal"))
 	switch {
 	case format != "json" && format != "html" && format != "csv":
 		refuse(w, http.StatusBadRequest, "%q is not a format; use json, html or csv", display.Cut(format, 40))
 		return
 	case !known:
-		refuse(w, http.StatusBadRequest, "%q is not a table; use availability, outages or advice", display.Cut(table, 40))
+		refuse(w, http.StatusBadRequest, "%q is not a table; use availability, events, outages or advice", display.Cut(table, 40))
+		return
+	case err != nil:
+		refuse(w, http.StatusBadRequest, "%v", err)
 		return
 	}
 	p, failure := c.report(r)
@@ -107,19 +111,23 @@ func (c *console) reportFile(w http.ResponseWriter, r *http.Request) {
 		c.render(w, http.StatusOK, "report-file", p)
 	case "csv":
 		setFileName("-" + table + ".csv")
-		writeCSV(w, p.Report, rows(p.Report))
+		style.write(w, rows(p.Report))
 	default:
 		answer(w, http.StatusOK, p.Report)
 	}
 }
 
 // Link is the address of the report in a format.
-func (p *reportPage) Link(format, table string) string {
-	query := url.Values{"month": {p.Report.Month}, "format": {format}}
-	if table != "" {
-		query.Set("table", table)
+func (p *reportPage) Link(format string) string {
+	return "/api/v1/report?" + url.Values{"month": {p.Report.Month}, "format": {format}}.Encode()
+}
+
+// CSVLinks are the links to each table, with one of the separators.
+func (p *reportPage) CSVLinks(separator string) (links []crumb) {
+	for _, table := range []string{"availability", "events", "outages", "advice"} {
+		links = append(links, crumb{Name: table, Path: p.Link("csv") + "&table=" + table + "&separator=" + separator})
 	}
-	return "/api/v1/report?" + query.Encode()
+	return links
 }
 
 // Linked reports whether the page of an incident still exists.
@@ -136,7 +144,7 @@ func (*reportPage) Legend() template.HTML { return chart.StripLegend() }
 // Notes are the sentences below the tables.
 func (*reportPage) Notes() map[string]string {
 	return map[string]string{
-		"simulated": report.NoteSimulated, "availability": report.NoteAvailability, "advice": report.NoteAdvice, "outages": report.NoteOutages,
+		"simulated": report.NoteSimulated, "advice": report.NoteAdvice, "events": report.NoteEvents,
 	}
 }
 
@@ -155,8 +163,10 @@ func (*reportPage) VerdictMark(v report.Verdict) string {
 // ResultMark is the class of a result.
 func (*reportPage) ResultMark(r report.Result) string {
 	switch r {
-	case report.Helped, report.Saving:
+	case report.Helped:
 		return "ok"
+	case report.Saving, report.Sooner:
+		return "need"
 	case report.Needless, report.Rejected:
 		return "warn"
 	case report.Failed:

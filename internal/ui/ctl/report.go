@@ -3,7 +3,6 @@ package ctl
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -17,28 +16,36 @@ import (
 
 // addReport adds "report".
 func (l *commandLine) addReport(ctx context.Context) {
-	c := l.receiver.flags(l.app.Command("report", "Show a month: availability, outages, and whether it is safe to allow actions."))
+	c := l.receiver.flags(l.app.Command("report", "Show a month: availability, events, and whether it is safe to allow actions."))
 	l.format.flag(c)
-	examples(c, "report --month 2026-11", "report --month 2026-11 --format html --out november.html")
+	examples(c, "report --month 2026-11", "report --month 2026-11 --format html --out november.html",
+		"report --table events --separator semicolon --out events.csv")
 	month := c.Flag("month", "Month in the time zone of receiver.report, such as 2026-11. Default: the present month.").PlaceHolder("YYYY-MM").
 		String()
 	givenFormat := c.Flag("format", "text, html (one file that prints well), csv or json. Default: by the ending of --out, or text.").
 		Enum("text", "html", "csv", "json")
-	csvTable := c.Flag("table", "Table for --format=csv: availability (default), outages or advice.").Enum("availability", "outages", "advice")
+	csvTable := c.Flag("table", "Table of CSV: availability (default), events, outages or advice.").
+		Enum("availability", "events", "outages", "advice")
+	separator := c.Flag("separator", "Between the columns of CSV: comma (default), semicolon or tab.").Enum("comma", "semicolon", "tab")
+	decimal := c.Flag("decimal", "Decimal mark of CSV: point or comma. Default: comma with --separator=semicolon, otherwise point.").
+		Enum("point", "comma")
 	out := c.Flag("out", "File to write. Default: standard output.").PlaceHolder("FILE").String()
 	l.run[c.FullCommand()] = func() error {
 		kind, err := reportFormat(*givenFormat, *out, l.format)
 		if err != nil {
 			return err
 		}
-		if *csvTable != "" && kind != "csv" {
-			return usageError{errors.New("--table needs --format=csv")}
+		query := url.Values{"month": {*month}, "table": {*csvTable}, "separator": {*separator}, "decimal": {*decimal}}
+		for _, flag := range []string{"table", "separator", "decimal"} {
+			if query.Get(flag) != "" && kind != "csv" {
+				return usageError{fmt.Errorf("--%s needs --format=csv", flag)}
+			}
 		}
 		a, err := l.receiver.client()
 		if err != nil {
 			return err
 		}
-		content, err := a.report(ctx, *month, kind, *csvTable)
+		content, err := a.report(ctx, kind, query)
 		if err != nil {
 			return err
 		}
@@ -69,8 +76,7 @@ func reportFormat(given, out string, global *format) (string, error) {
 }
 
 // report reads the report in a format. The receiver writes all of them except text.
-func (a *api) report(ctx context.Context, month, kind, table string) ([]byte, error) {
-	query := url.Values{"month": {month}, "table": {table}}
+func (a *api) report(ctx context.Context, kind string, query url.Values) ([]byte, error) {
 	if kind != "text" {
 		query.Set("format", kind)
 	}
@@ -85,6 +91,9 @@ func (a *api) report(ctx context.Context, month, kind, table string) ([]byte, er
 	var r report.Report
 	if err := json.Unmarshal(body, &r); err != nil {
 		return nil, fmt.Errorf("read the response of %s: %w; check that this is the URL of the receiver's web listener", a.base.Redacted(), err)
+	}
+	if r.Events == nil {
+		return nil, fmt.Errorf("%s runs an earlier release, whose report has no events; update it, or use --format=html", a.base.Redacted())
 	}
 	var text strings.Builder
 	err = printReport(&text, &r)
@@ -104,8 +113,8 @@ func printReport(w io.Writer, r *report.Report) error {
 	p.line("%s.", r.Covers())
 
 	p.line("\nAvailability")
-	rows := [][]string{{"NAME", "AVAILABLE", "TARGET", "OUTAGES", "DOWN", "DOWN IF ALLOWED", "NOT COUNTED"}}
-	for _, a := range r.Availability {
+	rows := [][]string{{"NAME", "AVAILABLE", "TARGET", "OUTAGES", "DOWN", "WITH AUTOMATIC RECOVERY", "NOT COUNTED"}}
+	for _, a := range r.Listed() {
 		target := "met"
 		if a.Missed() {
 			target = "missed"
@@ -113,11 +122,12 @@ func printReport(w io.Writer, r *report.Report) error {
 			target = "unknown"
 		}
 		rows = append(rows, []string{
-			a.Label, a.Shown(), target, strconv.Itoa(a.Outages), a.Down.String(), a.IfAllowed(), strings.Join(a.NotCounted(), ", "),
+			a.Title, a.Shown(), target, strconv.Itoa(a.Outages), a.Down.String(), a.IfAllowed(), strings.Join(a.NotCounted(), ", "),
 		})
 	}
 	p.table(rows)
-	p.line("%s", report.NoteAvailability)
+	p.line("%s", r.AvailabilityNote())
+	p.reportEvents(r)
 
 	p.line("\nIs it safe to allow actions?")
 	rows = [][]string{{"IF THIS HAPPENS", "ADVICE", "WHY"}}
@@ -132,14 +142,21 @@ func printReport(w io.Writer, r *report.Report) error {
 			p.line("%s", strings.TrimSuffix(line, "\n"))
 		}
 	}
+	return p.err
+}
 
-	p.line("\nOutages and incidents: %d", len(r.Outages))
-	for _, o := range r.Outages {
-		p.line("%s  %s. %s.", o.From.Format("2006-01-02 15:04"), o.Title, o.ResultText)
-		p.line("                  %s %s", o.Ending, o.Response)
+// reportEvents prints the events of a report, each as a short block.
+func (p *printer) reportEvents(r *report.Report) {
+	p.line("\nEvents: %d", len(r.Events))
+	for _, e := range r.Events {
+		p.line("%s  %s.", e.From.Format("2006-01-02 15:04"), e.Title)
+		for _, a := range e.Affected {
+			p.line("  %s.", a.Text)
+		}
+		p.line("  %s", e.Response)
+		p.line("  %s %s.\n", e.Ending, e.ResultText)
 	}
-	for _, note := range append(r.Omissions(), report.NoteOutages) {
+	for _, note := range append(r.Omissions(), report.NoteEvents) {
 		p.line("%s", note)
 	}
-	return p.err
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/csv"
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -103,7 +104,8 @@ func TestReportInEachFormat(t *testing.T) {
 	for name, text := range map[string]string{"text": march(), "file": string(saved), "page": page.String()} {
 		for _, want := range []string{
 			"In March 2025, 0 of 1 SQL Server met the target of 99.9 %", "99.894 %", "12 min Hypervigil not running", "Ask first",
-			"Started by somebody else after 47 min.", "Hypervigil would have started it after 2 s.", "About 45 min saved", "restart_service: propose",
+			"down for 47 min", "An operator or another program started it again.", "Hypervigil would have started it after 2 s, but was not allowed to.",
+			"would have saved about 45 min", "restart_service: propose",
 			"Simulated: ",
 		} {
 			if !strings.Contains(strings.ReplaceAll(text, "\u00a0", " "), want) {
@@ -125,7 +127,8 @@ func TestReportInEachFormat(t *testing.T) {
 	}
 	for table, cells := range map[string][]string{
 		"availability": {"'0012", "'" + oddName, "99.8946", "2820", "true"},
-		"outages":      {"'" + oddName + " crashed", "2025-03-03T02:00:00Z", "somebody_else", "-2698"},
+		"outages":      {"'" + oddName + " crashed", "2025-03-03T02:00:00Z", "somebody_else", "-2698", "2025-03-03 02:00:00"},
+		"events":       {"SQL Server " + oddName + " crashed", "2025-03-03 02:00:00", "2025-03-03 02:47:00", "UTC", "2820"},
 		"advice":       {"service", "ask_first"},
 	} {
 		rows, err := csv.NewReader(strings.NewReader(march("--format", "csv", "--table", table))).ReadAll()
@@ -140,6 +143,39 @@ func TestReportInEachFormat(t *testing.T) {
 	}
 }
 
+func TestCSVForEachRegion(t *testing.T) {
+	t.Parallel()
+	url := serveMarch(t)
+	for args, want := range map[string]string{
+		"":                                      ",99.8946,99.9,",
+		"--separator semicolon":                 ";99,8946;99,9;",
+		"--separator semicolon --decimal point": ";99.8946;99.9;",
+		"--separator tab":                       "\t99.8946\t99.9\t",
+		"--decimal comma":                       `,"99,8946","99,9",`,
+		"--table outages":                       ",response,incident,simulated,event,", // the released columns keep their places
+	} {
+		got := run(t, strings.Fields("report --month 2025-03 --format csv --receiver.url "+url+" "+args)...)
+		if !strings.Contains(got, want) {
+			t.Errorf("report %s = %q, want %q", args, got, want)
+		}
+	}
+	for path, want := range map[string]string{
+		"/reports?month=2025-03":        "month=2025-03&amp;table=events&amp;separator=semicolon",
+		"/api/v1/report?separator=pipe": "is not a separator; use comma, semicolon or tab",
+		"/api/v1/report?decimal=dot":    "is not a decimal mark; use point or comma",
+	} {
+		resp, err := http.Get(url + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := io.ReadAll(resp.Body)
+		resp.Body.Close()
+		if err != nil || !bytes.Contains(got, []byte(want)) {
+			t.Errorf("%s = %s, %v; want %q", path, got, err, want)
+		}
+	}
+}
+
 func TestReportOfAWrongMonth(t *testing.T) {
 	t.Parallel()
 	url := serveMarch(t)
@@ -148,6 +184,8 @@ func TestReportOfAWrongMonth(t *testing.T) {
 		"--month 2999-01":      "2999-01 has not begun",
 		"--month 2024-01":      "Nothing was recorded in January 2024",
 		"--table outages":      "--table needs --format=csv",
+		"--separator tab":      "--separator needs --format=csv",
+		"--separator pipe":     "semicolon",
 		"--format csv -o json": "use either",
 	} {
 		var out bytes.Buffer
