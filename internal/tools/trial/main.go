@@ -108,6 +108,8 @@ func allowRecovery(file string) (vm string, err error) {
 		return "", err
 	}
 	text = bytes.ReplaceAll(text, []byte("mode: observe"), []byte("mode: act"))
+	// The default folder may have the data of an installed Hypervigil, or of an earlier trial.
+	text = bytes.Replace(text, []byte("\nreceiver:\n"), []byte("\nreceiver:\n  ledger: {path: data/ledger.db}\n"), 1)
 	return c.Clusters[0].Name + "/" + c.Clusters[0].VirtualMachines[0].Name, os.WriteFile(file, text, 0o600)
 }
 
