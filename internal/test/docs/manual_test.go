@@ -137,6 +137,7 @@ func TestMetricsToBeginWith(t *testing.T) {
 	if !ok {
 		t.Fatal("generated/alerts.md does not say with which metrics to begin")
 	}
+	list, _, _ = strings.Cut(list, lastSection)
 	for _, m := range code.FindAllStringSubmatch(list, -1) {
 		if _, ok := known[m[1]]; !ok {
 			t.Errorf("generated/alerts.md names %s, which nobody exports", m[1])
