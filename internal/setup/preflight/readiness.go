@@ -287,6 +287,9 @@ func (s *stepper) needsJudging(id evidence.VM) bool {
 
 // canEvaluate reports whether the safety checks can say anything new about a VM.
 func (s *stepper) canEvaluate(id evidence.VM) bool {
+	if s.config.Cluster(id.Cluster) == nil { // the ledger remembers clusters that are no longer listed
+		return false
+	}
 	vm, _ := s.state.VMs.Get(id)
 	return len(vm.Identity.Differs) == 0 && !s.vmOrNodeHasError(id)
 }
