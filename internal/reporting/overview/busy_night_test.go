@@ -69,7 +69,7 @@ func TestAHangThatABootHasEndedGetsTimeForItsLogin(t *testing.T) {
 			i.Alert.StartsAt, i.Alert.Firing = now.Add(-tt.age), tt.firing
 			i.Snapshots = []*evidence.Snapshot{{Login: loginAt(now, evidence.Login{Reason: dial.Other, ErrorNumber: 18452})}}
 		})
-		if c := overview.Of(w.State, now).Causes[0]; c.NeedsOperator != tt.call || !strings.Contains(c.Text, "has started again") {
+		if c := overview.Of(w.State, now).Causes[0]; c.NeedsOperator != tt.call || !strings.Contains(c.Text, "answers again") {
 			t.Errorf("%+v: %+v", tt, c)
 		}
 	}

@@ -190,7 +190,7 @@ func (f fault) describe() string {
 	case f.repaired():
 		return "healthy again"
 	case awaitsFirstLogin(f.Incident):
-		return "started again, " + word
+		return "answers again, " + word
 	case c.Symptom == "" || faultOver(f.Incident) || f.state == Stopped:
 		return word
 	}
@@ -286,7 +286,7 @@ func Text(s *incident.State, i *incident.Incident) string {
 	case healthyButWatched(i):
 		return completedAction(i, what) + What(s, i) + " is healthy again. The incident stays open for a while, in case the fault returns."
 	case awaitsFirstLogin(i):
-		return "SQL Server has started again, and does not accept Hypervigil's account yet. That is usual after a boot."
+		return "SQL Server answers again, but does not accept Hypervigil's account yet. That is usual after a boot."
 	case i.Phase == incident.Proposed && i.Offer != nil:
 		p := Phrase(i.Offer.Rung, what, i.VM.Name, destination(i.Offer.Commands))
 		return fmt.Sprintf("Hypervigil proposes to %s.", p.Do)

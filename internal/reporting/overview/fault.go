@@ -194,7 +194,7 @@ func acceptsLogins(i *incident.Incident) bool {
 	return false
 }
 
-// awaitsFirstLogin reports whether SQL Server has started again while Hypervigil checked or waited, and may still look for its domain.
+// awaitsFirstLogin reports whether SQL Server answers again before any action, but has not reached its domain. A boot is the usual cause.
 func awaitsFirstLogin(i *incident.Incident) bool {
 	beforeAction := i.Phase == incident.Waiting || i.Phase == incident.Confirming
 	if !beforeAction || len(i.Snapshots) == 0 {
