@@ -2,6 +2,7 @@ package preflight
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"sync"
 	"time"
@@ -127,9 +128,21 @@ func (c *checks) followReceiver(ctx context.Context, state func() *incident.Stat
 	}
 }
 
+// listedVMs yields the VMs of the configuration that is checked. The receiver also knows removed VMs, and those of a later reload.
+func (s *stepper) listedVMs() iter.Seq2[evidence.VM, incident.VM] {
+	return func(yield func(evidence.VM, incident.VM) bool) {
+		for id, vm := range s.state.VMs.All() {
+			listed := s.config.VirtualMachine(id.Cluster, id.Name) != nil
+			if listed && !yield(id, vm) {
+				return
+			}
+		}
+	}
+}
+
 // longestCheck is how long the slowest of the receiver's last readiness checks took.
 func (s *stepper) longestCheck() (longest time.Duration) {
-	for _, vm := range s.state.VMs.All() {
+	for _, vm := range s.listedVMs() {
 		longest = max(longest, vm.Readiness.Took)
 	}
 	return longest
@@ -146,8 +159,8 @@ func (s *stepper) receivedWatchdog() bool {
 // was good within the minute before.
 func (s *stepper) withoutCurrentResult(began time.Time) []evidence.VM {
 	var list []evidence.VM
-	for id, vm := range s.state.VMs.All() {
-		if s.config.VirtualMachine(id.Cluster, id.Name) == nil || s.vmOrNodeHasError(id) {
+	for id, vm := range s.listedVMs() {
+		if s.vmOrNodeHasError(id) {
 			continue
 		}
 		at := vm.Readiness.At
@@ -287,16 +300,13 @@ func (s *stepper) needsJudging(id evidence.VM) bool {
 
 // canEvaluate reports whether the safety checks can say anything new about a VM.
 func (s *stepper) canEvaluate(id evidence.VM) bool {
-	if s.config.Cluster(id.Cluster) == nil { // the ledger remembers clusters that are no longer listed
-		return false
-	}
 	vm, _ := s.state.VMs.Get(id)
 	return len(vm.Identity.Differs) == 0 && !s.vmOrNodeHasError(id)
 }
 
 // anyBlockedAndSlow reports whether a VM is blocked and its SQL Server did not answer a login in time.
 func (s *stepper) anyBlockedAndSlow() bool {
-	for id := range s.state.VMs.All() {
+	for id := range s.listedVMs() {
 		if s.slow[id] && s.needsJudging(id) {
 			return true
 		}
@@ -307,12 +317,12 @@ func (s *stepper) anyBlockedAndSlow() bool {
 // addFindings makes the findings about all VMs except the given ones.
 func (s *stepper) addFindings(except []evidence.VM) {
 	var evaluable []evidence.VM // listed first, because a new finding changes what canEvaluate reports
-	for id := range s.state.VMs.All() {
+	for id := range s.listedVMs() {
 		if !slices.Contains(except, id) && s.canEvaluate(id) {
 			evaluable = append(evaluable, id)
 		}
 	}
-	for id, vm := range s.state.VMs.All() {
+	for id, vm := range s.listedVMs() {
 		if s.found.has(wrongLayer, func(p Location) bool { return p.Name == id.String() }) {
 			continue // that is the difference
 		}
