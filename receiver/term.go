@@ -98,7 +98,7 @@ func (r *Receiver) newTerm(epoch uint64) (*term, error) {
 	t.console, err = console.New(console.Options{
 		State: t.shown, Alerts: t.alerts.newest.Load, Take: t.driver.take, Reload: r.requests.Request, Gatherer: o.Registry,
 		Recording: t.recorder.copyTo, Preflight: t.preflight, Silences: silences{r}, History: t.availability.read,
-		Muting: t.maintenance, Process: t.process, Retry: r.retry, Reloaded: r.lastReload,
+		Muting: t.maintenance, Process: t.process, Retry: r.retry, Reloaded: r.lastReload, Config: r.configuration,
 		Approver: r.approver, Trusted: r.trusted, Denied: m.denied.Inc, List: r.store.List, Leader: r.leader, HandOver: t.handOver,
 		Logger: log.With(o.Logger, "component", "console"), Hosts: o.Hosts, URL: o.URL, Grafana: o.Grafana,
 		Installation: o.installation(),

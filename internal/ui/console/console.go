@@ -24,6 +24,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"golang.org/x/time/rate"
 
+	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/platform/reload"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 	"github.com/hypervigil/hypervigil/internal/reporting/history"
@@ -45,6 +46,8 @@ type Options struct {
 	Take     func(context.Context, incident.Event) error
 	Reload   func() error                        // reloads the configuration, all or nothing
 	Approver func(*http.Request) (string, error) // the approver who sent a request, by token or certificate (G23)
+	// Config returns the configuration of the last reload, which State has only some time later. It may be missing.
+	Config func() *config.Config
 	// Reloaded returns what the last successful reload did. It may be missing.
 	Reloaded func() reload.Result
 	// Trusted reports whether a request comes from the receiver's own machine, or from someone whom the web listener has verified. They may

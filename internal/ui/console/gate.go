@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"github.com/hypervigil/hypervigil/internal/config"
 )
 
 // Handler serves the console.
@@ -15,6 +17,9 @@ type Handler struct {
 
 // gatedKey marks the context of a request that needs a sign-in.
 type gatedKey struct{}
+
+// strangerKey marks the context of a request that needs a sign-in, and has none.
+type strangerKey struct{}
 
 // IsGated reports whether a request has come through RequireSignIn.
 func IsGated(r *http.Request) bool { return r.Context().Value(gatedKey{}) != nil }
@@ -38,13 +43,21 @@ func (h *Handler) RequireSignIn(next http.Handler) http.Handler {
 			if hasLogin || token != "" {
 				c.deny("msg", "sign-in denied", "name", c.approverNamed(name), "from", r.RemoteAddr)
 			}
-			outside.ServeHTTP(w, r)
+			outside.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), strangerKey{}, true)))
 		}
 	})
 }
 
 func (c *console) personWith(password string) string {
-	return c.State().Config.Console().PersonWith(password)
+	return c.newestConfig().Console().PersonWith(password)
+}
+
+// newestConfig says who may sign in. A removed password must not work on while the decisions are behind.
+func (c *console) newestConfig() *config.Config {
+	if c.Config == nil {
+		return c.State().Config
+	}
+	return c.Config()
 }
 
 // askForSignIn answers every request of someone who has not signed in.

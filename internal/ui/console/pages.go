@@ -275,7 +275,7 @@ type frame struct {
 }
 
 func (c *console) frame(r *http.Request, section string, h overview.Headline) frame {
-	return frame{
+	f := frame{
 		Title:     h.Title,
 		Section:   section,
 		State:     h.State,
@@ -288,8 +288,12 @@ func (c *console) frame(r *http.Request, section string, h overview.Headline) fr
 		Preflight: c.Preflight != nil,
 		Silences:  c.Silences != nil,
 		Maintains: c.Muting != nil,
-		Past:      c.past(r.Context(), time.Now()),
 	}
+	isStranger := r.Context().Value(strangerKey{}) != nil
+	if !isStranger { // a stranger must not keep the ledger busy
+		f.Past = c.past(r.Context(), time.Now())
+	}
+	return f
 }
 
 func (c *console) terms() overview.Terms {

@@ -138,10 +138,11 @@ type loginPage struct {
 }
 
 func (c *console) loginPage(r *http.Request, next string) loginPage {
+	cfg := c.newestConfig()
 	p := loginPage{
 		frame: c.frame(r, "login", overview.Headline{Title: "Sign in", State: overview.Unknown}),
-		Next:  localPath(next), Idle: overview.WholeSeconds(sessionIdle), CanSignIn: len(c.State().Config.ApproverNames()) > 0,
-		Shares: c.State().Config.Standalone, Gated: IsGated(r), Passwords: len(c.State().Config.SignIns) > 0,
+		Next:  localPath(next), Idle: overview.WholeSeconds(sessionIdle), CanSignIn: len(cfg.ApproverNames()) > 0,
+		Shares: cfg.Standalone, Gated: IsGated(r), Passwords: len(cfg.SignIns) > 0,
 	}
 	if found, ok := c.sessions.of(r); ok {
 		p.Ends = found.began.Add(sessionDuration)
@@ -195,7 +196,7 @@ func (c *console) ownerOfToken(r *http.Request, token string) (string, bool) {
 // approverNamed returns the configured name of an approver, or "unknown": people sometimes type the token into the field for the name,
 // and a token must not get into the log.
 func (c *console) approverNamed(name string) string {
-	for _, listed := range c.State().Config.ApproverNames() {
+	for _, listed := range c.newestConfig().ApproverNames() {
 		if strings.EqualFold(listed, name) {
 			return listed
 		}
