@@ -68,10 +68,15 @@ func (p *Program) missingSetup(cfg *config.Config) (missing []string, next strin
 		lacks("Nothing is recovered, because of the error above.", "hypervigil status")
 	case p.sharingErr != nil:
 		lacks("The console is not shared, because of the error above.", "correct that, and run: hypervigil reload")
-	case !reachable:
+	case !reachable && !p.options.WebExposed:
 		lacks("The console opens only on this machine, so messages have no links.", "hypervigil console share")
-	case !p.HasSignIn() && !p.options.webGuarded():
+	}
+	exposed := reachable || p.options.WebExposed
+	if exposed && !p.HasSignIn() && !p.options.webGuarded() {
 		lacks("The console has no sign-in: anyone who reaches it can read it and pause recovery.", "hypervigil console share")
+	}
+	if p.options.WebInClear {
+		lacks("Other machines reach --web.listen-address without TLS, so passwords can be read on the network.", "")
 	}
 	if cfg.LacksPeople() {
 		lacks("Nobody gets alerts (notify.people).", "add notify.people to hypervigil.yml, and run: hypervigil reload")

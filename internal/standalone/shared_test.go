@@ -18,6 +18,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/freeport"
 	"github.com/hypervigil/hypervigil/internal/ui/console"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
+	"github.com/hypervigil/hypervigil/receiver"
 )
 
 const sharedURL = "https://mon1.corp.example:9443"
@@ -272,4 +273,17 @@ func TestReloadSaysWhatChanged(t *testing.T) {
 	}
 	check(t, os.WriteFile(file, []byte("one: 1\ntwo: 2\n"+text), 0o600))
 	contains(t, s.reloads(1), "\n"+file+":1", "\n"+file+":2")
+}
+
+// TestGreetingWarnsOfAnOpenListener has a second --web.listen-address, which the console's URL does not show.
+func TestGreetingWarnsOfAnOpenListener(t *testing.T) {
+	t.Parallel()
+	p := &Program{options: Options{WebExposed: true, WebInClear: true}, receiver: &receiver.Receiver{}, shared: &sharedConsole{}}
+	p.options.URL = "http://127.0.0.1:9878"
+	p.files.config = &config.Config{}
+	greeting := p.Greeting()
+	contains(t, greeting, "has no sign-in", "without TLS")
+	if strings.Contains(greeting, "only on this machine") {
+		t.Error(greeting)
+	}
 }

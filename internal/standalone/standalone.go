@@ -53,6 +53,8 @@ type Options struct {
 	Listener string
 	// WebGuarded reports whether the web listener itself verifies everyone who connects. Nil: it does not.
 	WebGuarded func() bool
+	// WebExposed says that other machines reach the web listener, and WebInClear that they do so without TLS.
+	WebExposed, WebInClear bool
 
 	listen       func(network, address string) (net.Listener, error) // for the shared console; nil means net.Listen
 	mailAccounts *mail.Accounts                                      // nil if nothing has to outlast a reload
