@@ -39,7 +39,8 @@ type targetReadings struct {
 	Target   string    `json:"target"`
 	ReadAt   time.Time `json:"read_at,omitzero"` // of the newest reading
 	Problems []string  `json:"problems,omitempty"`
-	Errors   []string  `json:"errors,omitempty"` // of the failed readings, when they were repeated
+	Errors   []string  `json:"errors,omitempty"`  // of the failed readings, when they were repeated
+	Pending  []string  `json:"pending,omitempty"` // readings that have not run yet
 }
 
 // scrape is the regular reading of one target with one module (prometheus.io, "HTTP API", targets).
@@ -129,6 +130,9 @@ func (a *api) readingsOfTarget(ctx context.Context, target string, scrapes []scr
 		if s.LastScrape.After(found.ReadAt) {
 			found.ReadAt = s.LastScrape
 		}
+		if s.LastScrape.IsZero() {
+			found.Pending = append(found.Pending, s.Labels["job"])
+		}
 		if s.LastError != "" {
 			found.Problems = append(found.Problems, "The reading "+s.Labels["job"]+" got lost inside Hypervigil: "+s.LastError)
 		}
@@ -136,6 +140,7 @@ func (a *api) readingsOfTarget(ctx context.Context, target string, scrapes []scr
 			failed = append(failed, s)
 		}
 	}
+	slices.Sort(found.Pending)
 	found.Errors = a.exactErrors(ctx, failed)
 	return found, nil
 }
@@ -150,6 +155,9 @@ func writeTargetReadings(w io.Writer, all []targetReadings) error {
 		p.line("%s, as of %s", r.Target, timestamp(r.ReadAt))
 		if len(r.Problems) == 0 {
 			p.line("  No reading or check has failed.")
+		}
+		if len(r.Pending) > 0 {
+			p.prose("  Not read yet: ", strings.Join(r.Pending, ", "))
 		}
 		for _, problem := range r.Problems {
 			p.prose("  - ", dotted(problem))

@@ -25,7 +25,8 @@ func TestReadingsThatAreMissing(t *testing.T) {
 	t.Parallel()
 	mux := http.NewServeMux()
 	mux.HandleFunc("/one/prometheus/api/v1/targets", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, `{"data": {"activeTargets": [{"labels": {"cluster": "a", "vm": "SQL01", "instance": "a/SQL01"}}, {"labels": {}}]}}`)
+		fmt.Fprint(w, `{"data": {"activeTargets": [{"labels": {"cluster": "a", "vm": "SQL01", "instance": "a/SQL01"}}, {"labels": {}},
+			{"labels": {"vm": "DB7", "job": "fast"}, "lastScrape": "2026-01-01T00:00:00Z"}, {"labels": {"vm": "DB7", "job": "slow"}}]}}`)
 	})
 	mux.HandleFunc("/one/prometheus/api/v1/query", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{}`) })
 	server := httptest.NewServer(mux)
@@ -35,6 +36,7 @@ func TestReadingsThatAreMissing(t *testing.T) {
 		code             int
 	}{
 		{"/one", "sql01", "a/SQL01 was not read yet.", exitOK},
+		{"/one", "DB7", "Not read yet: slow\n", exitOK},
 		{"/one", "SQL1", "did you mean SQL01?", exitError},
 		{"/one", "printer", `no readings of "printer" found`, exitError},
 		{"/separate", "SQL01", "with the separate programs, use the query", exitError},
