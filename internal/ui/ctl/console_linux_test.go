@@ -69,3 +69,24 @@ func TestConsoleShare(t *testing.T) {
 		}
 	}
 }
+
+func TestANewAddressKeepsTheChosenInterface(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("hypervigil.yml", []byte(oneMachine), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct{ args, listen string }{
+		{"localhost", "127.0.0.1:9443"},
+		{"mon1:8443", ":8443"},
+		{"https://ops/hv --listen 127.0.0.1:8000", "127.0.0.1:8000"},
+		{"https://ops/other", "127.0.0.1:8000"},
+		{"mon1 --listen :9443", ":9443"},
+	} {
+		var out strings.Builder
+		Run(t.Context(), strings.Fields("console share "+step.args), &out, &out)
+		written, _ := os.ReadFile("console.yml")
+		if !strings.Contains(string(written), "listen: "+step.listen) {
+			t.Fatalf("want %+v:\n%s%s", step, &out, written)
+		}
+	}
+}

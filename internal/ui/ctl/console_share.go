@@ -41,7 +41,7 @@ func (l *commandLine) addShare(ctx context.Context, group *kingpin.CmdClause) {
 	c.Flag("cert-file", "Your site's certificate, as PEM. Default: as before or, at first, a self-signed one.").
 		PlaceHolder("FILE").StringVar(&f.certFile)
 	c.Flag("key-file", "The key of --cert-file, as PEM.").PlaceHolder("FILE").StringVar(&f.keyFile)
-	c.Flag("listen", "Where to listen. Default: on every interface, at the port of the address or 9443.").
+	c.Flag("listen", "Where to listen. Default: as you chose before, or on every interface, at the port of the address or 9443.").
 		PlaceHolder("IP:PORT").StringVar(&f.listen)
 	examples(c, "console share", "console share mon1.corp.example --cert-file mon1.crt --key-file mon1.key")
 	l.editsConsole(c, func(e *consoleEdit) error { return e.share(ctx, f) })
@@ -54,6 +54,9 @@ func (e *consoleEdit) share(ctx context.Context, f shareFlags) error {
 	}
 	e.Closed = false
 	e.say("Address:      %s", e.URL)
+	if e.hasChosenListen() {
+		e.say("Listens on:   %s (--listen changes that)", e.Listen)
+	}
 	if err := e.addFirstPerson(f.user); err != nil {
 		return err
 	}
@@ -83,12 +86,18 @@ func (e *consoleEdit) setAddress(ctx context.Context, f shareFlags) (_ *url.URL,
 	if err != nil {
 		return nil, err
 	}
-	if address.String() == e.URL {
+	if e.hasChosenListen() { // a new name must not open more interfaces
 		listen = e.Listen
 	}
 	e.URL = address.String()
 	e.Listen = cmp.Or(f.listen, listen)
 	return address, config.CheckListenAddress(e.Listen)
+}
+
+// hasChosenListen reports whether the console listens elsewhere than its address implies.
+func (e *consoleEdit) hasChosenListen() bool {
+	_, implied, err := sharing.Address(e.URL)
+	return err == nil && e.Listen != implied
 }
 
 // addFirstPerson never replaces a password, so that share can be run again.
