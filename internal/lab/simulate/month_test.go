@@ -110,7 +110,8 @@ func TestTheReportAgreesWithTheLab(t *testing.T) {
 		"2 04:14 SQL02 crashed. Started by somebody else after 47 min. Hypervigil would have started it after 1 s. Acting would have saved about 45 min",
 		"SQL03 did not accept logins. Recovered by itself after ", "Acting would have been needless", "SQL01 was stopped on purpose", "No alert started a recovery",
 		"25 02:48 The guest OS of SQL03 did not respond. Started by somebody else after 27 min. Hypervigil would have reset the VM",
-		"SQL Server crashes: Allow. In 3 of 3 cases", "SQL Server hangs: Ask first. In 1 of 1 case, the action would have been needless.",
+		"SQL Server crashes: Allow. 3 cases for the action, 0 against. In 3 cases",
+		"SQL Server hangs: Ask first. 0 cases for the action, 1 against. In 1 case, it would have been needless.",
 		"9 07:40 A Hyper-V host failed. SQL02: down for 46 s; SQL04: down for 46 s.", "11 13:02 Several servers went down at the same time",
 		"The VM loses its network: No evidence yet.",
 	} {

@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -68,14 +69,13 @@ type Advice struct {
 	Other int `json:"other"`
 
 	withoutIncident bool            // the fault has caused an outage that had no incident
+	needlessOn      []string        // the subjects of the needless cases
 	actions         []plannedAction // one for each case whose VM is still listed
 }
 
 // plannedAction is the action of a case, with what today's configuration says about it.
 type plannedAction struct {
-	cluster *config.Cluster
-	vm      *config.VirtualMachine
-	rung    string
+	use
 	// allowed says that it runs without an approval. excluded says that no mode of its policy should or could make it run.
 	allowed, excluded bool
 }
@@ -90,11 +90,13 @@ func advise(cfg *config.Config, outages []Outage) ([]Advice, string) {
 			byIncident[o.Incident] = &outages[n]
 		}
 	}
+	incidents := slices.Sorted(maps.Keys(byIncident))
 	possible := possibleFaults(cfg)
 	list := []Advice{}
 	for _, c := range guard.Classes() {
 		a := Advice{Fault: c.Fault, Title: titleOf(&c)}
-		for _, o := range byIncident {
+		for _, id := range incidents {
+			o := byIncident[id]
 			onPurpose := o.State == history.Stopped || o.State == history.Maintenance
 			if o.Fault == c.Fault && !onPurpose {
 				a.add(cfg, o)
@@ -166,6 +168,7 @@ func (a *Advice) add(cfg *config.Config, o *Outage) {
 		a.Rejected++
 	case o.Result == Needless:
 		a.Needless++
+		a.needlessOn = append(a.needlessOn, plainName(o.Subject))
 	case o.Result != Limited && o.record.Confirmed():
 		a.Confirmed++
 	default:
@@ -176,11 +179,11 @@ func (a *Advice) add(cfg *config.Config, o *Outage) {
 	if vm == nil {
 		return
 	}
-	action := plannedAction{cluster: cfg.Cluster(o.Cluster), vm: vm, rung: string(o.Plan.Rung)}
+	action := plannedAction{use: use{cluster: cfg.Cluster(o.Cluster), vm: vm, fault: a.Fault, rung: string(o.Plan.Rung)}}
 	policy := cfg.Policy(vm)
 	inLadder := slices.Contains(policy.Ladder(string(a.Fault)), action.rung)
 	possible := inLadder && !vm.OnlyObserved(o.Name)
-	action.allowed = possible && policy.ModeFor(string(a.Fault), action.rung).AtMost(action.cluster.Mode) == config.Act
+	action.allowed = possible && action.modeUnder(policy, action.cluster.Mode) == config.Act
 	meantToObserve := vm.Policy == config.ObservedPolicy && !policy.Acts()
 	action.excluded = !possible || meantToObserve
 	a.actions = append(a.actions, action)
@@ -196,19 +199,19 @@ func (a *Advice) conclude() {
 	bad := a.against()
 	allowedSomewhere := slices.ContainsFunc(a.actions, func(p plannedAction) bool { return p.allowed })
 	heldBackSomewhere := slices.ContainsFunc(a.actions, func(p plannedAction) bool { return !p.allowed })
-	var parts []string
+	parts := []string{fmt.Sprintf("%s for the action, %d against.", display.Plural(good, "case"), bad)}
 	for _, p := range []struct {
 		count int
 		text  string
 	}{
-		{a.Needless, "the action would have been needless"},
-		{a.Failed, "the action did not help"},
+		{a.Needless, "it would have been needless"},
+		{a.Failed, "it did not help"},
 		{a.Rejected, "an operator rejected the plan"},
-		{a.Helped, "the action helped"},
-		{a.Confirmed, "the action did not run, but was needed"},
+		{a.Helped, "it helped"},
+		{a.Confirmed, "it did not run, but was needed"},
 	} {
 		if p.count > 0 {
-			parts = append(parts, fmt.Sprintf("In %d of %s, %s.", p.count, display.Plural(good+bad, "case"), p.text))
+			parts = append(parts, fmt.Sprintf("In %s, %s.", display.Plural(p.count, "case"), p.text))
 		}
 	}
 	switch {

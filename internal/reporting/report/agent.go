@@ -37,7 +37,8 @@ func (r *Report) foldAgents(until time.Time) {
 			continue
 		}
 		aloneUnknown := agent.Percent == nil && agent.Unknown > 0 && rows[server].Percent != nil
-		agent.Folded = !aloneUnknown
+		aloneMissed := agent.Missed() && !rows[server].Missed()
+		agent.Folded = !aloneUnknown && !aloneMissed
 		for _, o := range outagesOf[subject] {
 			o.followed = o.followedAmong(outagesOf[server], until)
 			if o.followed == nil && o.State != history.Maintenance {

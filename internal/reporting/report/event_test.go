@@ -80,3 +80,29 @@ func TestWhichOutagesAreOneEvent(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAgentThatAloneMissedTheTargetIsListed(t *testing.T) {
+	t.Parallel()
+	server := history.Subject{Cluster: "hv", VM: "SQL01", Name: "MSSQLSERVER"}
+	agent := history.Subject{Cluster: "hv", VM: "SQL01", Name: "SQLSERVERAGENT", Service: true}
+	end := november.AddDate(0, 1, 0)
+	for down, want := range map[time.Duration]int{10 * time.Minute: 1, 42 * time.Minute: 2, time.Hour: 1} { // the target allows 43 min
+		head, _ := json.Marshal(history.Head{Since: november, Until: end})
+		records := []ledger.Op{{Key: history.HeadKey, Value: head}}
+		for s, back := range map[history.Subject]time.Time{server: november.Add(down), agent: november.Add(down + 2*time.Minute)} {
+			value, _ := json.Marshal(history.Record{
+				Spans:   []history.Span{{From: november, State: history.Down}, {From: back, State: history.Up}},
+				Outages: []history.Outage{{From: november, To: back, State: history.Down}},
+			})
+			records = append(records, ledger.Op{Key: history.MonthOf(november).Key(s), Value: value})
+		}
+		book, err := history.Read(records)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := report.Of(book, parse(t, inventory), report.Period{From: november, To: end})
+		if got := len(r.Listed()); got != want {
+			t.Errorf("down for %s: %d rows, want %d", down, got, want)
+		}
+	}
+}

@@ -17,19 +17,19 @@ const (
 	NoteAdvice    = "\"Allow\": Hypervigil repairs this by itself. \"Ask first\": it waits for an operator's approval. " +
 		"The advice follows from this month alone, and changes nothing by itself."
 	NoteEvents = "\"After\" counts from the beginning of the outage. Savings are estimates: they assume that the first action helps, " +
-		"and takes 2 min for a service or 7 min for a whole machine."
+		"and takes 2 min for a service or 7 min for a whole machine. If somebody repaired it faster, only Hypervigil's head start is given."
 
 	noteAvailability = "\"Available\" is the share of the counted time in which it answered. " +
 		"\"With automatic recovery\" estimates the downtime if Hypervigil had always been allowed to act. A needless action makes it longer."
 	noteAgent = " A job scheduler (SQL Server Agent) runs scheduled work, such as backups. It is listed only if it was out while its " +
-		"SQL Server worked. Its figures include the times when both were down."
+		"SQL Server worked, or if it alone missed the target. Its figures include the times when both were down."
 )
 
 // AvailabilityNote explains the table of availability.
 func (r *Report) AvailabilityNote() string {
 	for _, a := range r.Listed() {
 		_, isAgent := a.ServerOfAgent()
-		if isAgent {
+		if isAgent && r.Events != nil { // an earlier release has no events, and lists every Agent
 			return noteAvailability + noteAgent
 		}
 	}
@@ -141,12 +141,12 @@ func (r *Report) text() string {
 	if worst.DownIfAllowed < worst.Down {
 		parts = append(parts, "Automatic recovery would have cut this to an estimated "+worst.DownIfAllowed.String()+".")
 	}
-	needless := 0
+	var needless []string
 	for _, a := range r.Advice {
-		needless += a.Needless
+		needless = append(needless, a.needlessOn...)
 	}
-	if needless > 0 {
-		parts = append(parts, "In "+display.Plural(needless, "case")+", acting would have been needless.")
+	if len(needless) > 0 {
+		parts = append(parts, "In "+display.Plural(len(needless), "case")+", acting would have been needless: "+shortList(needless)+".")
 	}
 	servers, services := r.tallies()
 	if servers.all > 0 && services.all > 0 {

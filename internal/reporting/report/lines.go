@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,102 +11,29 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 )
 
-// edit is the change of hypervigil.yml that follows the advice.
-//
-// The mode of an action holds for every fault, and that of a cluster for every policy. So the edit first raises these as far as the advice
-// needs, and then uses at_most to take back what the advice does not cover.
-type edit struct {
-	cfg      *config.Config
-	clusters map[string]config.Mode    // the raised modes
-	policies map[string]*config.Policy // copies of all policies, with the changes
-	advised  map[policyFault]*Advice
-	excluded map[string]bool // the VMs with a case that no line changes
-}
-
-type policyFault struct{ policy, fault string }
-
 // configLines returns the YAML that changes the policies under which the evidence was gathered.
 func configLines(cfg *config.Config, advice []Advice) string {
-	e := edit{
-		cfg: cfg, clusters: map[string]config.Mode{}, policies: map[string]*config.Policy{}, advised: map[policyFault]*Advice{},
-		excluded: map[string]bool{},
-	}
-	for name, p := range cfg.Receiver.Policies {
-		changed := *p
-		changed.Rungs = maps.Collect(maps.All(p.Rungs)) // unlike Clone, never nil
-		changed.AtMost = maps.Collect(maps.All(p.AtMost))
-		e.policies[name] = &changed
-	}
-	for n := range advice {
-		for _, action := range advice[n].actions {
-			e.raise(&advice[n], action)
-		}
-	}
-	for _, cluster := range cfg.Clusters {
-		for _, vm := range cluster.VirtualMachines {
-			e.limit(cluster, vm)
-		}
-	}
-	return e.clusterLines() + e.policyLines() + e.comments()
+	e := editFor(cfg, advice)
+	return e.clusterLines() + e.policyLines() + e.comments(advice)
 }
 
-func below(mode, other config.Mode) bool { return mode.AtMost(other) != other }
-
-// raise lets an action go as far as the advice says.
-func (e *edit) raise(a *Advice, action plannedAction) {
-	if action.excluded {
-		e.excluded[action.vm.Name] = true
-		return
-	}
-	want := a.Verdict.mode()
-	fault := string(a.Fault)
-	p := e.policies[action.vm.Policy]
-	e.advised[policyFault{action.vm.Policy, fault}] = a
-	if below(p.ModeOf(action.rung), want) {
-		p.Rungs[action.rung] = want
-	}
-	if below(p.ModeFor(fault, action.rung), want) {
-		p.AtMost[fault] = want
-	}
-	if below(e.modeOf(action.cluster), want) {
-		e.clusters[action.cluster.Name] = want
-	}
-}
-
-func (e *edit) modeOf(c *config.Cluster) config.Mode { return cmp.Or(e.clusters[c.Name], c.Mode) }
-
-// limit lowers the mode of each fault against which a VM would get more than the advice says. Without advice, that is what it has today.
-func (e *edit) limit(cluster *config.Cluster, vm *config.VirtualMachine) {
-	today := e.cfg.Policy(vm)
-	changed := e.policies[vm.Policy]
-	for _, fault := range config.FaultClasses() {
-		a := e.advised[policyFault{vm.Policy, fault}]
-		for _, rung := range today.Ladder(fault) {
-			allowed := today.ModeFor(fault, rung).AtMost(cluster.Mode)
-			if a != nil && (a.against() > 0 || below(allowed, a.Verdict.mode())) {
-				allowed = a.Verdict.mode()
-			}
-			if below(allowed, changed.ModeFor(fault, rung).AtMost(e.modeOf(cluster))) {
-				changed.AtMost[fault] = allowed
-			}
-		}
-	}
-}
+var modeWords = map[config.Mode]string{config.Observe: "only report", config.Propose: "ask first", config.Act: "allow"}
 
 func (e *edit) clusterLines() string {
 	lines := ""
-	for _, name := range slices.Sorted(maps.Keys(e.clusters)) {
-		lines += fmt.Sprintf("  - name: %q\n    mode: %s # the upper limit for all policies\n", name, e.clusters[name])
+	for _, name := range slices.Sorted(maps.Keys(e.changed.clusters)) {
+		lines += fmt.Sprintf("  - name: %q\n    mode: %s # the upper limit for all policies\n", name, e.changed.clusters[name])
 	}
 	return section("clusters:\n", lines)
 }
 
 func (e *edit) policyLines() string {
 	lines := ""
-	for _, name := range slices.Sorted(maps.Keys(e.policies)) {
-		today := e.cfg.Receiver.Policies[name]
-		heading := fmt.Sprintf("    %q:\n      mode: %s # as before\n", name, today.Mode)
-		lines += section(heading, rungLines(today, e.policies[name])+atMostLines(today, e.policies[name]))
+	for _, name := range slices.Sorted(maps.Keys(e.changed.policies)) {
+		today := e.today.policies[name]
+		covered := e.usesWhere(func(u use) bool { return u.vm.Policy == name })
+		heading := fmt.Sprintf("    %q: # for %s\n      mode: %s # as today\n", name, machinesOf(covered), today.Mode)
+		lines += section(heading, rungLines(today, e.changed.policies[name])+e.atMostLines(name))
 	}
 	return section("receiver:\n  policies:\n", lines)
 }
@@ -116,22 +42,52 @@ func rungLines(today, changed *config.Policy) string {
 	lines := ""
 	for _, rung := range config.Rungs() {
 		if changed.Rungs[rung] != today.Rungs[rung] {
-			lines += fmt.Sprintf("        %s: %s\n", rung, changed.Rungs[rung])
+			lines += fmt.Sprintf("        %s: %s # %s\n", rung, changed.Rungs[rung], modeWords[changed.Rungs[rung]])
 		}
 	}
-	return section("      rungs:\n", lines)
+	return section("      rungs: # for these actions, this replaces the mode above\n", lines)
 }
 
-func atMostLines(today, changed *config.Policy) string {
-	meaning := map[config.Mode]string{config.Observe: "only report", config.Propose: "ask first", config.Act: "allow"}
+func (e *edit) atMostLines(policy string) string {
 	lines := ""
 	for _, class := range guard.Classes() {
-		mode := changed.AtMost[string(class.Fault)]
-		if mode != today.AtMost[string(class.Fault)] {
-			lines += fmt.Sprintf("        %s: %s # %s: %s\n", class.Fault, mode, titleOf(&class), meaning[mode])
+		mode := e.changed.policies[policy].AtMost[string(class.Fault)]
+		if mode != e.today.policies[policy].AtMost[string(class.Fault)] {
+			effect := e.effectOn(policyFault{policy, class.Fault})
+			lines += fmt.Sprintf("        %s: %s # %s: %s (%s)\n", class.Fault, mode, titleOf(&class), modeWords[mode], effect)
 		}
 	}
-	return section("      at_most:\n", lines)
+	return section("      at_most: # upper limits for single faults\n", lines)
+}
+
+func (e *edit) effectOn(key policyFault) string {
+	uses := e.usesWhere(func(u use) bool { return u.policyFault() == key })
+	switch {
+	case slices.ContainsFunc(uses, e.lowers):
+		return "takes a permission back"
+	case slices.ContainsFunc(uses, e.raises):
+		return "more than today"
+	}
+	return "as today"
+}
+
+func machinesOf(uses []use) string {
+	var names []string
+	for _, u := range uses {
+		names = append(names, u.vm.Name)
+	}
+	return shortList(names)
+}
+
+// shortList has each name once, in one line.
+func shortList(names []string) string {
+	const most = 10
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	text := display.Line(strings.Join(names[:min(len(names), most)], ", "))
+	if len(names) > most {
+		text += fmt.Sprintf(" and %d more", len(names)-most)
+	}
+	return text
 }
 
 // section is empty if it has no lines.
@@ -142,18 +98,85 @@ func section(heading, lines string) string {
 	return heading + lines
 }
 
-// comments say what the lines cannot do.
-func (e *edit) comments() (lines string) {
-	asks := slices.ContainsFunc(slices.Collect(maps.Values(e.advised)), func(a *Advice) bool { return a.Verdict == AskFirst })
+// comments say what the lines cannot do, and what else they do.
+func (e *edit) comments(advice []Advice) string {
+	lines := e.waiverComments()
+	var excluded []use
+	for _, a := range advice {
+		lines += e.shortfallComments(&a)
+		for _, action := range a.actions {
+			if action.excluded {
+				excluded = append(excluded, action.use)
+			}
+		}
+	}
+	asks := slices.ContainsFunc(slices.Collect(maps.Values(e.advice)), func(a *Advice) bool { return a.Verdict == AskFirst })
 	if asks && len(e.cfg.ApproverNames()) == 0 {
 		lines += "# Only receiver.approvers can approve a proposed action, and there are none yet.\n"
 	}
-	if len(e.excluded) > 0 {
-		names := display.Line(strings.Join(slices.Sorted(maps.Keys(e.excluded)), ", "))
+	if len(excluded) > 0 {
+		names := machinesOf(excluded)
 		lines += "# No line allows the action on " + names + ". List each in hypervigil.yml, with a policy that has the action in its ladder.\n"
 		lines += "# The policy " + config.ObservedPolicy + " is never changed.\n"
 	}
 	return lines
+}
+
+// waiverComments name the approvals that a newly allowed action skips, because a policy of mode act lists it in rungs.
+func (e *edit) waiverComments() (lines string) {
+	for _, rung := range config.Rungs() {
+		waived := e.usesWhere(func(u use) bool {
+			p := e.changed.policies[u.vm.Policy]
+			consents := u.rung == rung && p.Mode == config.Act && p.ListsAct(rung)
+			newlyActs := e.raises(u) && e.changed.of(u) == config.Act
+			return consents && newlyActs && !u.fault.OfService()
+		})
+		if len(waived) > 0 {
+			lines += fmt.Sprintf("# On %s, \"%s: act\" also waives the approvals for a Windows update (G32) and a long rollback (G36).\n",
+				machinesOf(waived), rung)
+		}
+	}
+	return lines
+}
+
+// shortfallComments say where the lines allow less than the advice, and what to do about it.
+func (e *edit) shortfallComments(a *Advice) (lines string) {
+	var dropped, spared, asking []use
+	for _, action := range a.actions {
+		if action.excluded || !below(e.changed.of(action.use), a.Verdict.mode()) {
+			continue
+		}
+		lowered := e.tried[action.raiseFor(a)]
+		if len(lowered) == 0 {
+			asking = append(asking, action.use)
+			continue
+		}
+		dropped = append(dropped, action.use)
+		spared = append(spared, lowered...)
+	}
+	if len(dropped) > 0 {
+		lines += fmt.Sprintf("# %s: no line follows the advice for %s. It would allow too much, or take a permission from %s.\n",
+			a.Title, machinesOf(dropped), machinesOf(spared))
+		lines += "# " + wayOut(dropped[0], spared[0]) + " Then open this report again.\n"
+	}
+	if len(asking) > 0 {
+		lines += fmt.Sprintf("# %s: Hypervigil still asks for %s. With \"runs_on: other\", stalled storage looks the same (G35).\n",
+			a.Title, machinesOf(asking))
+		lines += fmt.Sprintf("# Give such machines their own policy. To accept the risk, set \"%s: act\" in rungs, and no at_most.%s.\n",
+			asking[0].rung, a.Fault)
+	}
+	return lines
+}
+
+// wayOut says how to separate an action that was not raised from one that would have lost by it.
+func wayOut(dropped, spared use) string {
+	switch {
+	case dropped.cluster != spared.cluster && dropped.cluster.Mode != spared.cluster.Mode:
+		return "Give each cluster policies of its own."
+	case dropped.fault != spared.fault:
+		return fmt.Sprintf("Take %s out of ladders.%s, or allow it there too in rungs.", dropped.rung, spared.fault)
+	}
+	return "Give each of these machines a policy of its own, and set its rungs by hand."
 }
 
 // ConfigNote introduces Config.
@@ -161,6 +184,6 @@ func (r Report) ConfigNote() string {
 	if strings.HasPrefix(r.Config, "#") { // the YAML has only comments
 		return "The advice changes no line of hypervigil.yml, but note this:"
 	}
-	return "To follow the advice, set these values in the existing sections of hypervigil.yml, and keep all others. Then run: " +
-		display.Program + " reload"
+	return "To follow the advice, set these values in the existing sections of hypervigil.yml, and keep all others. " +
+		"Machines whose policy had no case stay as they are. Then run: " + display.Program + " reload"
 }

@@ -24,7 +24,8 @@ func modeAgainst(cfg *config.Config, fault evidence.Fault) config.Mode {
 	}
 	var in guard.Input
 	in.Policy, in.MaxMode, in.Rung, in.Subject.Fault = policy, cfg.Clusters[0].Mode, remedy.Rung(ladder[0]), fault
-	return in.Mode()
+	in.RunsOn = cfg.VirtualMachine("hv", "SQL01").RunsOn
+	return in.ExpectedMode()
 }
 
 // TestTheLinesDoWhatTheAdviceSays and nothing else, whatever the file allowed before.
@@ -65,6 +66,78 @@ func TestTheLinesDoWhatTheAdviceSays(t *testing.T) {
 			}
 		}
 	}
+}
+
+func withPolicy(file, policy string) string {
+	return file + "  policies: {standard: {" + policy + "}}\n"
+}
+
+func wantIn(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("want %q in\n%s", part, text)
+		}
+	}
+}
+
+func TestNoLineSwitchesOffRecoveryWithoutACaseAgainstIt(t *testing.T) {
+	t.Parallel()
+	deadGuest := crash
+	deadGuest.fault = evidence.Guest
+	longLadder := withPolicy(inventory, "mode: observe, rungs: {restart_service: act}, ladders: {service: [restart_service, reset_vm]}")
+	cluster := inventory[strings.Index(inventory, "  - name: hv"):strings.Index(inventory, "receiver:")]
+	production := strings.NewReplacer("hv", "prod", "HV1", "HV2", "SQL01", "SQL02", "127.0.", "127.1.").Replace(cluster)
+	shared := withPolicy(strings.Replace(inventory, cluster, cluster+"    mode: observe\n"+production, 1), "mode: act")
+	for want, r := range map[string]report.Report{
+		"from SQL01.\n# Take reset_vm out of ladders.service":  reportOf(t, longLadder, deadGuest),
+		"from SQL02.\n# Give each cluster policies of its own": reportOf(t, shared, crash, crash, crash),
+	} {
+		wantIn(t, r.Config, want)
+		wantIn(t, r.ConfigNote(), "changes no line")
+	}
+	wantIn(t, reportOf(t, longLadder, deadGuest, shortHang).Config, "hang: propose", "Take reset_vm out")
+}
+
+var withoutHost = strings.NewReplacer(
+	"    reader: c\n    operator: c\n", "    runs_on: other\n    reader: c\n", "    nodes: [{name: HV1, addresses: [127.0.0.1]}]\n", "",
+).Replace(inventory)
+
+func TestNoLineWaivesAnApprovalSilently(t *testing.T) {
+	t.Parallel()
+	hang := crash
+	hang.fault = evidence.Hang
+	for _, mode := range config.Modes() {
+		file := withPolicy(withoutHost, "mode: "+string(mode))
+		for range 2 { // the second month finds the lines of the first
+			lines := reportOf(t, file, crash, crash, crash, hang, hang, hang).Config
+			wantIn(t, lines, "still asks for SQL01", "G35")
+			file = yamlmerge.Set(t, file, lines)
+			cfg := parse(t, file)
+			if modeAgainst(cfg, evidence.Hang) != config.Propose || modeAgainst(cfg, evidence.Service) != config.Act {
+				t.Errorf("want an approval only for a hang in\n%s", file)
+			}
+		}
+		lines := reportOf(t, withPolicy(inventory, "rungs: {restart_service: propose}, mode: "+string(mode)), hang, hang, hang).Config
+		if strings.Contains(lines, "(G32) and a long rollback (G36)") != (mode == config.Act) {
+			t.Errorf("mode %s: want the waiver only in mode act, got\n%s", mode, lines)
+		}
+	}
+}
+
+func TestWhatAlwaysAsksIsNotAllowedAlready(t *testing.T) {
+	t.Parallel()
+	helped := outage{24 * time.Hour, time.Minute, evidence.Hang, history.Sent, incident.ByHypervigil}
+	for policy, want := range map[string]string{"mode: act": "too few", "mode: act, rungs: {restart_service: act}": "It is allowed already"} {
+		wantIn(t, reportOf(t, withPolicy(withoutHost, policy), helped).Advice[1].Reason, "1 case for the action, 0 against.", want)
+	}
+}
+
+func TestTheLinesExplainThemselves(t *testing.T) {
+	t.Parallel()
+	wantIn(t, reportOf(t, inventory, crash, crash, crash, shortHang).Config,
+		`"standard": # for SQL01`, "replaces the mode above", "hangs: ask first (more than today)", "only report (as today)")
+	wantIn(t, reportOf(t, withPolicy(inventory, "mode: act"), shortHang).Config, "hangs: ask first (takes a permission back)")
 }
 
 func TestNoLineChangesThePolicyThatOnlyObserves(t *testing.T) {

@@ -158,7 +158,7 @@ func (o *Outage) resultText() string {
 	case Saving:
 		return "Acting would have saved about " + (-o.Difference).String()
 	case Sooner:
-		return "Acting would have saved up to " + history.Duration(o.To.Sub(latest(o.Plan.At, o.From)))
+		return "Acting would have begun the repair up to " + history.Duration(o.To.Sub(latest(o.Plan.At, o.From))) + " sooner"
 	case Needless:
 		if o.Difference > 0 {
 			return "Acting would have been needless, and cost up to " + o.Difference.String() + " more"

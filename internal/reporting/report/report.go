@@ -65,7 +65,7 @@ type Availability struct {
 	Label string `json:"label"`
 	// Title is Label for a reader who does not know the names of Windows services.
 	Title string `json:"title"`
-	// Folded says that this is an Agent that was only out together with its SQL Server.
+	// Folded says that this is an Agent that was only out together with its SQL Server, and did not miss the target alone.
 	Folded bool `json:"folded,omitempty"`
 	// Percent and MetTarget are nil if no time counts.
 	Percent   *float64 `json:"percent"`

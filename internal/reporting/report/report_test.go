@@ -10,6 +10,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/ledger"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
+	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 	"github.com/hypervigil/hypervigil/internal/reporting/history"
 	"github.com/hypervigil/hypervigil/internal/reporting/report"
 )
@@ -53,9 +54,13 @@ func reportOf(t *testing.T, file string, outages ...outage) report.Report {
 		from := at.Add(o.after)
 		at = from.Add(o.lasts)
 		record.Spans = append(record.Spans, history.Span{From: from, State: history.Down}, history.Span{From: at, State: history.Up})
+		rung := config.RungRestartService
+		if o.fault == evidence.Guest {
+			rung = config.RungResetVM
+		}
 		record.Outages = append(record.Outages, history.Outage{
 			From: from, To: at, State: history.Down, Incident: from.String(), Fault: o.fault, Closed: true, RepairedBy: o.by,
-			Plan: history.Plan{Rung: config.RungRestartService, At: from, Stage: o.stage},
+			Plan: history.Plan{Rung: remedy.Rung(rung), At: from, Stage: o.stage},
 		})
 	}
 	value, _ := json.Marshal(record)
@@ -120,7 +125,7 @@ func TestSavingsAndNeedlessActions(t *testing.T) {
 	if got := r.Outages[0].ResultText + "; " + r.Outages[1].ResultText; got != "Acting would have saved about 58 min; Acting would have been needless, and cost up to 1 min more" {
 		t.Errorf("results: %s", got)
 	}
-	if !strings.Contains(r.Text, "estimated") || !strings.Contains(r.Text, "In 1 case, acting would have been needless") {
+	if !strings.Contains(r.Text, "estimated") || !strings.Contains(r.Text, "In 1 case, acting would have been needless: SQL01.") {
 		t.Errorf("text %q, want the estimate and the needless action", r.Text)
 	}
 }
@@ -130,7 +135,7 @@ func TestAQuickRepairByHandIsStillSlower(t *testing.T) {
 	quick := crash
 	quick.lasts = 58 * time.Second
 	r := reportOf(t, inventory, quick)
-	if got := r.Events[0].ResultText + "; " + r.Availability[0].IfAllowed(); got != "Acting would have saved up to 58 s; less than 58 s" {
+	if got := r.Events[0].ResultText + "; " + r.Availability[0].IfAllowed(); got != "Acting would have begun the repair up to 58 s sooner; less than 58 s" {
 		t.Errorf("rated %q", got)
 	}
 }

@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -92,8 +93,8 @@ func (a *api) report(ctx context.Context, kind string, query url.Values) ([]byte
 	if err := json.Unmarshal(body, &r); err != nil {
 		return nil, fmt.Errorf("read the response of %s: %w; check that this is the URL of the receiver's web listener", a.base.Redacted(), err)
 	}
-	if r.Events == nil {
-		return nil, fmt.Errorf("%s runs an earlier release, whose report has no events; update it, or use --format=html", a.base.Redacted())
+	for n, row := range r.Availability {
+		r.Availability[n].Title = cmp.Or(row.Title, row.Label) // an earlier release sends no title
 	}
 	var text strings.Builder
 	err = printReport(&text, &r)
@@ -127,7 +128,14 @@ func printReport(w io.Writer, r *report.Report) error {
 	}
 	p.table(rows)
 	p.line("%s", r.AvailabilityNote())
-	p.reportEvents(r)
+	if r.Events == nil {
+		p.reportOutages(r)
+	} else {
+		p.reportEvents(r)
+	}
+	for _, note := range append(r.Omissions(), report.NoteEvents) {
+		p.line("%s", note)
+	}
 
 	p.line("\nIs it safe to allow actions?")
 	rows = [][]string{{"IF THIS HAPPENS", "ADVICE", "WHY"}}
@@ -156,7 +164,14 @@ func (p *printer) reportEvents(r *report.Report) {
 		p.line("  %s", e.Response)
 		p.line("  %s %s.\n", e.Ending, e.ResultText)
 	}
-	for _, note := range append(r.Omissions(), report.NoteEvents) {
-		p.line("%s", note)
+}
+
+// reportOutages stands in for reportEvents if the server runs an earlier release, which sends no events.
+func (p *printer) reportOutages(r *report.Report) {
+	p.line("\nOutages and incidents: %d", len(r.Outages))
+	for _, o := range r.Outages {
+		p.line("%s  %s.", o.From.Format("2006-01-02 15:04"), o.Title)
+		p.line("  %s", o.Response)
+		p.line("  %s %s.\n", o.Ending, o.ResultText)
 	}
 }

@@ -84,7 +84,7 @@ func TestEachEventOfTheLabIsOneRow(t *testing.T) {
 	want := []string{
 		`A Hyper-V host failed\|SQL02: down [^;]*; SQL04: down [^;]*left the repair to the cluster[^;]*Ended without Hypervigil`,
 		`SQL Server SQL02 crashed\|SQL02: down for 47 min\|.*not allowed.*An operator.*would have saved about 45 min`,
-		`SQL Server SQL03 crashed\|[^;]*not allowed.*An operator.*would have saved up to`,
+		`SQL Server SQL03 crashed\|[^;]*not allowed.*An operator.*would have begun the repair up to`,
 		`SQL Server SQL01 crashed\|[^;]*Hypervigil started it.*The action helped`,
 		`SQL Server SQL03 hung[^;]*recovered by itself.*would have been needless`,
 		`SQL Server SQL01 hung[^;]*Hypervigil restarted it.*The action helped`,

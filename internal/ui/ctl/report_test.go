@@ -143,6 +143,22 @@ func TestReportInEachFormat(t *testing.T) {
 	}
 }
 
+func TestReportOfAnEarlierRelease(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = io.WriteString(w, `{"availability": [{"label": "SQL07", "omitted_outages": 2}], "outages": [{"from": "2025-03-03T02:00:00Z",
+			"title": "SQL07 crashed", "ending": "It is back.", "response": "Hypervigil started it.", "result_text": "The action helped"}]}`)
+	}))
+	defer server.Close()
+	got := run(t, "report", "--receiver.url", server.URL)
+	for _, want := range []string{"\nSQL07  ", "SQL07 had 2 more", "02:00  SQL07 crashed.", "started it.", "It is back. The action helped."} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the report lacks %q:\n%s", want, got)
+		}
+	}
+}
+
 func TestCSVForEachRegion(t *testing.T) {
 	t.Parallel()
 	url := serveMarch(t)
