@@ -12,8 +12,8 @@ import (
 // maxLogFile is the size at which a log file becomes PATH.1, and a new one begins.
 const maxLogFile = 20 << 20
 
-// Diverted keeps a log in logfmt out of a terminal, except for its errors. It holds the lines back until it knows its file. Lines that
-// reach no file go to the terminal after all.
+// Diverted keeps a log in logfmt out of a terminal, except for errors and reloads. It holds the lines back until it knows its file.
+// Lines that reach no file go to the terminal after all.
 type Diverted struct {
 	Terminal io.Writer
 
@@ -60,8 +60,10 @@ func (d *Diverted) write(line []byte) {
 		fmt.Fprintf(d.Terminal, "The log goes on here: %v\n", err)
 	}
 	d.failing = err != nil
-	head, _, _ := bytes.Cut(line, []byte(" msg="))
-	if d.failing || bytes.Contains(head, []byte("level=error")) {
+	head, message, _ := bytes.Cut(line, []byte(" msg="))
+	isError := bytes.Contains(head, []byte("level=error"))
+	reloaded := bytes.HasPrefix(message, []byte(`"configuration reloaded"`)) // it outdates what the terminal has shown
+	if d.failing || isError || reloaded {
 		_, _ = d.Terminal.Write(line) // there is no other place left
 	}
 }

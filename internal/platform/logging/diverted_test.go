@@ -28,7 +28,7 @@ func TestADivertedLogLosesNoLine(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for path, want := range map[string]struct{ terminal, file int }{
-		filepath.Join(dir, "log"): {1, 3}, filepath.Join(dir, "missing", "log"): {3, 0}, "": {3, 0},
+		filepath.Join(dir, "log"): {2, 4}, filepath.Join(dir, "missing", "log"): {4, 0}, "": {4, 0},
 	} {
 		var terminal strings.Builder
 		d := &Diverted{Terminal: &terminal}
@@ -39,6 +39,7 @@ func TestADivertedLogLosesNoLine(t *testing.T) {
 		}
 		slogger.Warn("late", "text", "level=error")
 		slogger.Error("failed")
+		slogger.Info("configuration reloaded")
 		d.Flush()
 		file, _ := os.ReadFile(path)
 		if strings.Count(terminal.String(), "msg=") != want.terminal || strings.Count(string(file), "msg=") != want.file {
