@@ -44,10 +44,32 @@ func (r *Receiver) describeReload(next *config.Config) reload.Result {
 	old := r.configuration()
 	known := old.Warnings()
 	warnings := slices.DeleteFunc(next.Warnings(), func(warning string) bool { return slices.Contains(known, warning) })
+	warnings = append(warnings, stillObserved(old, next)...)
 	if !next.Standalone {
 		warnings = append(warnings, "only this receiver was reloaded; reload the exporter and any other receiver too")
 	}
 	return reload.Result{Changes: next.Differences(old), Notes: r.notApplied(next), Warnings: warnings}
+}
+
+// stillObserved warns if an edit has raised only one of the two modes that recovery needs.
+func stillObserved(old, next *config.Config) (warnings []string) {
+	for _, cluster := range next.Clusters {
+		before := old.Cluster(cluster.Name)
+		if before == nil || next.MayAct(cluster) {
+			continue
+		}
+		switch {
+		case before.Mode == config.Observe && cluster.Mode != config.Observe:
+			warnings = append(warnings, cluster.Name+" is still only observed; to allow recovery, also change mode below receiver.policies")
+		case !anyPolicyActs(old, before) && anyPolicyActs(next, cluster):
+			warnings = append(warnings, cluster.Name+" is still only observed; to allow recovery, also change its mode below clusters")
+		}
+	}
+	return warnings
+}
+
+func anyPolicyActs(cfg *config.Config, cluster *config.Cluster) bool {
+	return slices.ContainsFunc(cluster.VirtualMachines, func(vm *config.VirtualMachine) bool { return cfg.Policy(vm).Acts() })
 }
 
 // noteReload logs the result of a reload, and keeps it for the answer.
