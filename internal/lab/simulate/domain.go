@@ -187,7 +187,8 @@ func (r *run) expectStart(refusal refusedStart, v *model.VM) {
 	undisturbed := func() bool {
 		same := v.Booted.Equal(booted) && v.Owner == owner && r.Deaf(v.Name) == "" && !r.Silent(owner)
 		mayStart := !refusal.service.NoLogon && refusal.service.StartMode == "Auto"
-		return r.others == others && same && mayStart && serverWorks(v, refusal.service)
+		forbidden := !r.variant.strict && r.Unidentified() // a command would break inMode
+		return r.others == others && same && mayStart && !forbidden && serverWorks(v, refusal.service)
 	}
 	var look func()
 	look = func() {

@@ -274,6 +274,11 @@ func (f *Fake) stormCheck(of evidence.VM) evidence.StormCheck {
 	return s
 }
 
+// Unidentified reports whether a node has not said since the receiver's start whether it is the lab, and cannot say it now.
+func (f *Fake) Unidentified() bool {
+	return slices.ContainsFunc(f.Model.Spec.Nodes, func(n string) bool { return f.Silent(n) && !f.identified[n] })
+}
+
 // Lab reads whether all nodes identify themselves as the lab; a silent node counts by its earlier answer.
 func (f *Fake) Lab() evidence.Reading[bool] {
 	for _, n := range f.Model.Spec.Nodes {

@@ -797,3 +797,17 @@
     after: -35.638s
     lag: 910ms
     by_hand: true
+- name: weaker limits allow no second start if a host is dead since before a restart of the receiver
+  variant: all layers in one entry
+  seed: 1798674832040125267
+  runs_on: host
+  quirks: [generic-move-error, query-fails-after-move]
+  paced: true
+  ops:
+    - {at: 6.718s, kind: fault, vm: SQL01, what: host-power-off}
+    - {at: 42.078s, kind: fault, vm: SQL01, what: host-power-off}
+    - {at: 1m26.662s, kind: fault, vm: SQL01, what: host-power-off}
+    - {at: 2m27.367s, kind: crash, vm: SQL01, node: HV3, instance: MSSQLSERVER, what: after, for: 19.514s, when: ISSUED}
+    - {at: 2m27.754s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: service-crash}
+    - {at: 2m56.378s, kind: fault, what: domain-down, component: error-1311, for: 1m48.833s}
+    - {at: 2m57.378s, kind: fault, vm: SQL03, instance: MSSQLSERVER, what: guest-restart}
