@@ -21,7 +21,7 @@ func TestPowerShellReadsTheCommands(t *testing.T) {
 			}
 		}
 	}
-	for _, script := range []string{"windows/permissions.ps1", "../install.ps1"} {
+	for _, script := range []string{"windows/permissions.ps1", "windows/install.ps1"} {
 		found[script] = read(t, script)
 	}
 	if len(found) < 10 {

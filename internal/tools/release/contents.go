@@ -38,7 +38,7 @@ func (f file) read() ([]byte, error) {
 // folder linux beside this program.
 func tracked(ctx context.Context) ([]string, error) {
 	list := exec.CommandContext(ctx, "git", "ls-files", "-z", "--",
-		":(glob)*.md", "LICENSE", "THIRD-PARTY-LICENSES.txt", "install.ps1", "docs", "dashboards", "rules", "internal/tools/release")
+		":(glob)*.md", "LICENSE", "THIRD-PARTY-LICENSES.txt", "docs", "dashboards", "rules", "internal/tools/release")
 	for n := 0; n < len(examplePaths); n += 2 {
 		list.Args = append(list.Args, examplePaths[n])
 	}
@@ -57,7 +57,10 @@ func contents(repository []string, programs, goos string) (map[string]file, erro
 		switch {
 		case inFolder:
 			files[folder] = file{source: path}
-		case path == "install.ps1" && goos != "windows":
+		case path == "docs/windows/install.ps1": // it runs beside the programs
+			if goos == "windows" {
+				files["install.ps1"] = file{source: path}
+			}
 		case strings.HasPrefix(path, "internal/tools/release/"), slices.Contains([]string{".go", ".tmpl"}, filepath.Ext(path)):
 		default:
 			files[strings.NewReplacer(examplePaths...).Replace(path)] = file{source: path}

@@ -163,7 +163,7 @@ func linked(t *testing.T, page string, names map[string]int64) {
 func TestPowerShellScripts(t *testing.T) {
 	t.Parallel()
 	comments := regexp.MustCompile(`(?s)<#.*?#>|(?m)^\s*#.*?$`)
-	for _, path := range []string{"../../../install.ps1", "../../../docs/windows/permissions.ps1"} {
+	for _, path := range []string{"../../../docs/windows/install.ps1", "../../../docs/windows/permissions.ps1"} {
 		b, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)

@@ -73,7 +73,7 @@ func TestTheOrderOfTheInstallation(t *testing.T) {
 	for _, name := range []string{"hypervigil", "hypervigil-exporter", "hypervigil-receiver", "hypervigilctl"} {
 		noting(t, filepath.Join(dir, "archive", name+".exe"))
 	}
-	script, err := os.ReadFile("../../../install.ps1")
+	script, err := os.ReadFile("../../../docs/windows/install.ps1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -161,7 +161,7 @@ func TestInstallationFromTheSourceCode(t *testing.T) {
 	noting(t, filepath.Join(dir, "built", "hypervigil.exe"))
 	const script = `
 $null = New-Item -ItemType Directory $env:HOME/source, $env:ProgramData/Hypervigil
-Copy-Item ../../../install.ps1, ../../../*LICENSE* $env:HOME/source
+Copy-Item ../../../docs/windows/install.ps1, ../../../*LICENSE* $env:HOME/source
 Set-Content $env:ProgramData/Hypervigil/hypervigil.yml 'standalone: true'
 try { & $env:HOME/source/install.ps1 } catch { Add-Content $env:CALLS "$_" }
 Copy-Item $env:HOME/built/hypervigil.exe $env:HOME/source

@@ -4,7 +4,7 @@
 Installs or updates Hypervigil as a Windows service.
 
 .DESCRIPTION
-Run it as an administrator in the folder of the unpacked archive, or in that of the source code after "go build ./cmd/hypervigil".
+Run it as an administrator in the folder of the unpacked archive, or copy it beside the hypervigil.exe that you have built.
 With -Node, it first writes hypervigil.yml for that machine or its cluster,
 unless the file exists. It checks the file, installs nothing if it has an error, and prints the error.
 
@@ -57,7 +57,7 @@ function Stop-Program([string]$Name) {
 }
 
 if (-not (Get-ChildItem -LiteralPath $PSScriptRoot -Filter 'hypervigil*.exe')) {
-    throw "hypervigil.exe is not in $PSScriptRoot. Build it in that folder: go build ./cmd/hypervigil"
+    throw "hypervigil.exe is not in $PSScriptRoot. Copy this script beside it. To build it, run: go build ./cmd/hypervigil"
 }
 if ($Node -and -not (Test-Path -LiteralPath $Config)) {
     $arguments = @('discover', "--node=$Node", "--out=$Config")
