@@ -136,6 +136,7 @@ func (in *Input) revalidate(cmd remedy.Command, owner string) Verdict {
 // reconfigured stops a command that could reach another machine since a reload, or one that may get none.
 func (in *Input) reconfigured(cmd remedy.Command) (Verdict, bool) {
 	unproven, renamed := in.renamed()
+	problems := in.Identity.Problems()
 	switch {
 	case in.Found:
 		return refuse(reasonRenamed, "%s", onlyFound), true
@@ -143,6 +144,8 @@ func (in *Input) reconfigured(cmd remedy.Command) (Verdict, bool) {
 		return Verdict{}, false // it goes to the proven address of the guest
 	case renamed:
 		return unproven, true
+	case len(problems) > 0 && !in.restoresService(cmd): // a failed proof has the new names too
+		return refuse(reasonRenamed, "the VM is no longer verified: %s", problems[0]).withHint(verifyHelp), true
 	case cmd.Group != "" && cmd.Group != in.Group:
 		return refuse(reasonRenamed, "the plan is for clustered role %q, which is now %q", cmd.Group, in.Group), true
 	}

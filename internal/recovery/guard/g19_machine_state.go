@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/config"
@@ -37,10 +38,36 @@ func guestAnswering(in *Input, snap *evidence.Snapshot) Verdict {
 // hostState is G19 for a VM on standalone hosts.
 func hostState(in *Input, snap *evidence.Snapshot) Verdict {
 	placed := in.runsOnlyOn(snap, in.lastOwner())
+	if v, stop := in.originalMayAnswer(snap); stop && !placed.Stops() {
+		return v
+	}
 	if in.Rung.Kind() == config.OnService && !placed.Stops() {
 		return mostRestrictive(guestAnswering(in, snap), in.partnersAnswer(snap), placed)
 	}
 	return mostRestrictive(in.partnersAnswer(snap), placed)
+}
+
+// longestBoot is how long after the start of a VM its Windows may have started.
+const longestBoot = 2 * time.Minute
+
+// originalMayAnswer stops an action after a failover, while the host of the original is silent. The original may still run there, and
+// answer at the guest's address with the same name and IDs. Only the time of its boot shows that the guest is the replica.
+func (in *Input) originalMayAnswer(snap *evidence.Snapshot) (v Verdict, stop bool) {
+	copies := snap.Copies.All()
+	silent := snap.Copies.Silent()
+	onlyReplicaSeen := len(copies) == 1 && copies[0].Replication == wmi.ReplicationFailedOver
+	if !onlyReplicaSeen || len(silent) == 0 || !snap.Guest.Known() {
+		return Verdict{}, false
+	}
+	started := snap.Host.Value.LastStateChange
+	booted := snap.Guest.Value.LastBoot
+	if booted.After(started) && booted.Sub(started) <= longestBoot {
+		return Verdict{}, false
+	}
+	const text = "the guest did not boot with the replica on %s, so it may be the original on %s, which does not answer"
+	return hold("runs_twice", in.retrySoon(), text, copies[0].Host, joinNames(silent)).
+		withHint("shut the original down; if its host is lost, remove that from hypervigil.yml, then run:").
+		withCommand("%s reload", display.Program), true
 }
 
 // lastOwner is the host of the VM in the newest sample; empty if there is none.

@@ -180,3 +180,28 @@ func TestOnlyTheOwnHostFailsTheTiming(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyItsBootTellsAReplicaFromAHiddenOriginal(t *testing.T) {
+	t.Parallel()
+	started := now.Add(-time.Hour)
+	for name, c := range map[string]struct {
+		original func(*evidence.Snapshot)
+		booted   time.Time
+		reason   string
+	}{
+		"with the replica":    {silentHost("HV2"), started.Add(10 * time.Second), ""},
+		"before the replica":  {silentHost("HV2"), started.Add(-time.Second), "runs_twice"},
+		"long after it":       {silentHost("HV2"), started.Add(3 * time.Minute), "runs_twice"},
+		"at an unknown time":  {silentHost("HV2"), time.Time{}, "runs_twice"},
+		"the original is off": {copyOn("HV2", wmi.VMOff, wmi.ReplicationOriginal), now, ""},
+	} {
+		in := on(config.LayerHost, passing(), each(c.original), each(func(r *evidence.Snapshot) {
+			copyOn("HV1", wmi.VMRunning, wmi.ReplicationFailedOver)(r)
+			r.Host.Value.LastStateChange = started
+			r.Guest.Value.LastBoot = c.booted
+		}))
+		if v := says(t, "G19", in); v.Reason != c.reason {
+			t.Errorf("%s: %+v, want the reason %q", name, v, c.reason)
+		}
+	}
+}

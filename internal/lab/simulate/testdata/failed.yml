@@ -811,3 +811,29 @@
     - {at: 2m27.754s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: service-crash}
     - {at: 2m56.378s, kind: fault, what: domain-down, component: error-1311, for: 1m48.833s}
     - {at: 2m57.378s, kind: fault, vm: SQL03, instance: MSSQLSERVER, what: guest-restart}
+- name: the proof of new names fails between the decision and the first command
+  variant: the cluster watches the guests
+  seed: 1798678176881104491
+  runs_on: cluster
+  quirks: [generic-move-error, parameters-stall]
+  paced: true
+  site:
+    event: role of another VM
+    variant: default limits
+    vm: SQL01
+    fault: sql-hang
+    after: 27.584s
+    lag: 8.552s
+- name: the original of a started replica keeps the address, on a silent host
+  variant: two rungs
+  seed: 1798677947651808596
+  runs_on: host
+  quirks: [generic-move-error]
+  paced: true
+  ops:
+    - {at: 5.424s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: sql-hang}
+    - {at: 59.115s, kind: stranger, vm: SQL01, node: HV1, instance: MSSQLSERVER, for: 20s, when: PLANNED}
+    - {at: 1m1.363s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: service-crash}
+    - {at: 1m33.946s, kind: blind-node, vm: SQL01, node: HV1, for: 5m24.134s}
+    - {at: 1m34.946s, kind: fault, vm: SQL01, what: replica-started, for: 5m24.134s}
+    - {at: 6m58.08s, kind: fault, vm: SQL03, instance: MSSQLSERVER, what: vm-at-work, component: dump, for: 1m26.116s, when: PLANNED}
