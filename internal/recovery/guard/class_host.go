@@ -42,7 +42,7 @@ func hostClass() FaultClass {
 // does reports it as down. Who owns the group now is checked by G19: a cluster gives the groups of a lost host to the
 // remaining nodes, whether these can start them or not.
 func (in *Input) hostDown(snap *evidence.Snapshot) Verdict {
-	host, _ := in.ownerBefore()
+	host, _ := in.ownerAt(in.began().Add(-lookBack))
 	if host == "" {
 		return in.unreadable("it is unknown which host ran clustered role " + in.Group + " before the alert")
 	}

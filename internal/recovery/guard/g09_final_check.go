@@ -163,12 +163,16 @@ func (in *Input) restoresService(cmd remedy.Command) bool {
 func (in *Input) otherComputer(snap *evidence.Snapshot, cmd remedy.Command) (Verdict, bool) {
 	answered := snap.Service.Value.Computer
 	verified := in.Identity.Binding.ComputerName
-	spec, _ := cmd.Method.Spec()
-	if spec.Target != remedy.Guest || answered == "" || wmi.SameComputer(answered, verified) {
+	if !goesToGuest(cmd) || answered == "" || wmi.SameComputer(answered, verified) {
 		return Verdict{}, false
 	}
 	return hold("other_machine", in.retrySoon(), "computer %s answers at the guest's address instead of %s", answered, verified).
 		withHint("correct the address in hypervigil.yml or in DNS"), true
+}
+
+func goesToGuest(cmd remedy.Command) bool {
+	spec, _ := cmd.Method.Spec()
+	return spec.Target == remedy.Guest
 }
 
 // placementCheck checks where the group and the VM are. stop is true if the check fails, and only then the verdict counts.

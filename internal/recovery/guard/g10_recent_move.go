@@ -37,7 +37,8 @@ func recentMove(in *Input) Verdict {
 		return hold("no_history", in.retrySoon(), "the VM may have just moved: Hypervigil has read %s only %s (%d required)",
 			in.words().itsHosts, display.Plural(in.Samples, "time"), minSamples)
 	}
-	formerOwner, movedAt := in.ownerBefore()
+	span := config.ByLayer[time.Duration]{Cluster: lookBack, Host: standaloneLookBack}.For(in.RunsOn)
+	formerOwner, movedAt := in.ownerAt(in.firstSign().Add(-span))
 	owner := in.lastOwner()
 	if snap, ok := in.last(); ok {
 		for v := range snap.KnownViews() {
@@ -62,16 +63,12 @@ func recentMoveByHand(in *Input) Verdict {
 	return pass("the VM is not moving")
 }
 
-// ownerBefore returns the node that owned the group lookBack before the alert, or the first known owner if the history begins later.
+// ownerAt returns the node that owned the group at a time, or the first known owner if the history begins later.
 // movedAt is the latest change of the owner since then, and zero if there was none.
-func (in *Input) ownerBefore() (node string, movedAt time.Time) {
+func (in *Input) ownerAt(since time.Time) (node string, movedAt time.Time) {
 	if len(in.Owners) == 0 {
 		return "", time.Time{}
 	}
-	since := config.ByLayer[time.Time]{
-		Cluster: in.began().Add(-lookBack),
-		Host:    in.firstSign().Add(-standaloneLookBack),
-	}.For(in.RunsOn)
 	node = in.Owners[0].Node
 	for _, o := range in.Owners[1:] {
 		if at := in.ownedSince(o); at.After(since) {

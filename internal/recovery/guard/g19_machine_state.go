@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/config"
@@ -38,36 +37,13 @@ func guestAnswering(in *Input, snap *evidence.Snapshot) Verdict {
 // hostState is G19 for a VM on standalone hosts.
 func hostState(in *Input, snap *evidence.Snapshot) Verdict {
 	placed := in.runsOnlyOn(snap, in.lastOwner())
-	if v, stop := in.originalMayAnswer(snap); stop && !placed.Stops() {
-		return v
+	if v := in.guestIsNoOriginal(snap); v.Stops() && snap.Guest.Known() {
+		placed = mostRestrictive(placed, v)
 	}
 	if in.Rung.Kind() == config.OnService && !placed.Stops() {
 		return mostRestrictive(guestAnswering(in, snap), in.partnersAnswer(snap), placed)
 	}
 	return mostRestrictive(in.partnersAnswer(snap), placed)
-}
-
-// longestBoot is how long after the start of a VM its Windows may have started.
-const longestBoot = 2 * time.Minute
-
-// originalMayAnswer stops an action after a failover, while the host of the original is silent. The original may still run there, and
-// answer at the guest's address with the same name and IDs. Only the time of its boot shows that the guest is the replica.
-func (in *Input) originalMayAnswer(snap *evidence.Snapshot) (v Verdict, stop bool) {
-	copies := snap.Copies.All()
-	silent := snap.Copies.Silent()
-	onlyReplicaSeen := len(copies) == 1 && copies[0].Replication == wmi.ReplicationFailedOver
-	if !onlyReplicaSeen || len(silent) == 0 || !snap.Guest.Known() {
-		return Verdict{}, false
-	}
-	started := snap.Host.Value.LastStateChange
-	booted := snap.Guest.Value.LastBoot
-	if booted.After(started) && booted.Sub(started) <= longestBoot {
-		return Verdict{}, false
-	}
-	const text = "the guest did not boot with the replica on %s, so it may be the original on %s, which does not answer"
-	return hold("runs_twice", in.retrySoon(), text, copies[0].Host, joinNames(silent)).
-		withHint("shut the original down; if its host is lost, remove that from hypervigil.yml, then run:").
-		withCommand("%s reload", display.Program), true
 }
 
 // lastOwner is the host of the VM in the newest sample; empty if there is none.
@@ -159,7 +135,7 @@ func (in *Input) partnersAnswer(snap *evidence.Snapshot) Verdict {
 }
 
 // checkHost is G9's placement check for a VM on standalone hosts. stop is false if the VM still runs on the host of the plan alone.
-func (in *Input) checkHost(snap *evidence.Snapshot, _ remedy.Command, owner string) (v Verdict, stop bool) {
+func (in *Input) checkHost(snap *evidence.Snapshot, cmd remedy.Command, owner string) (v Verdict, stop bool) {
 	running := snap.Copies.Running()
 	if len(running) == 1 && running[0].Host != owner && snap.Copies[owner].Known() {
 		return movedSince(owner, running[0].Host), true
@@ -168,6 +144,9 @@ func (in *Input) checkHost(snap *evidence.Snapshot, _ remedy.Command, owner stri
 		return v, true
 	}
 	if v := in.runsOnlyOn(snap, owner); v.Stops() {
+		return v, true
+	}
+	if v := in.guestIsNoOriginal(snap); v.Stops() && goesToGuest(cmd) {
 		return v, true
 	}
 	approved := slices.ContainsFunc(in.Proposed, func(v Verdict) bool { return v.Reason == reasonPartnerSilent })

@@ -282,6 +282,10 @@ func TestVerdicts(t *testing.T) {
 			in.Owners = append(in.Owners, guard.Ownership{Node: "HV2", Since: in.StartsAt.Add(-30 * time.Second)})
 			groups(func(g *wmi.Group) { g.Owner = "HV2" })(in)
 		}, "G10", guard.Hold, "moved"},
+		{"the alert fires again after a move", func(in *guard.Input) {
+			in.FirstSign = now.Add(-100 * time.Second)
+			in.Owners = []guard.Ownership{{Node: "HV2", Since: now.Add(-time.Hour)}, {Node: "HV1", Since: now.Add(-80 * time.Second)}}
+		}, "G10", guard.Hold, "moved"},
 		{"a view shows another owner than the last sample", groups(func(g *wmi.Group) { g.Owner = "HV2" }), "G10", guard.Hold, "moving"},
 		{"three of four are sick", latest(func(r *evidence.Snapshot) {
 			r.StormCheck.Value.Watched[0].Sick, r.StormCheck.Value.Watched[1].Sick = true, true

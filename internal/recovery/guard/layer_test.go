@@ -197,11 +197,15 @@ func TestOnlyItsBootTellsAReplicaFromAHiddenOriginal(t *testing.T) {
 	} {
 		in := on(config.LayerHost, passing(), each(c.original), each(func(r *evidence.Snapshot) {
 			copyOn("HV1", wmi.VMRunning, wmi.ReplicationFailedOver)(r)
+			copyOn("HV3", wmi.VMOff, wmi.ReplicationReplica)(r) // an extended replica
 			r.Host.Value.LastStateChange = started
 			r.Guest.Value.LastBoot = c.booted
 		}))
-		if v := says(t, "G19", in); v.Reason != c.reason {
-			t.Errorf("%s: %+v, want the reason %q", name, v, c.reason)
+		start := remedy.Command{Method: remedy.StartService, Service: in.Service}
+		for _, v := range []guard.Verdict{says(t, "G19", in), guard.Revalidate(in, start, "HV1")} {
+			if v.Reason != c.reason {
+				t.Errorf("%s: %+v, want the reason %q", name, v, c.reason)
+			}
 		}
 	}
 }

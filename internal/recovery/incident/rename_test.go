@@ -45,3 +45,22 @@ func TestSwappedRolesAreNotMoved(t *testing.T) {
 		t.Errorf("sent %v, want nothing because of the other VM: %s", w.methods(), timeline)
 	}
 }
+
+func TestAFailedProofLeavesNoServiceStopped(t *testing.T) {
+	t.Parallel()
+	w := readyHarness(t)
+	w.stall("SQL01")
+	w.fire("SQL01", evidence.Hang)
+	for began := w.now; len(w.methods()) == 0 && w.now.Sub(began) < 5*time.Minute; {
+		w.advance(10 * time.Millisecond)
+	}
+	proof := w.identity(evidence.VM{Cluster: clusterName, Name: "SQL01"})
+	proof.Binding.ComputerName = "STRANGER"
+	proof.Differs = []string{"the guest is another VM"}
+	w.step(incident.IdentityVerified{At: incident.At(w.now), Identity: proof})
+	w.advance(30 * time.Second)
+	sent := strings.Join(w.methods(), ", ")
+	if strings.Contains(sent, "Terminate") || !strings.Contains(sent, "StartService") {
+		t.Errorf("sent %s, want only the stop and the start of Agent", sent)
+	}
+}

@@ -159,6 +159,9 @@ func (st *stepper) identityVerified(e IdentityVerified) {
 	vm.Identity.Services = keepServices(before.Services, e.Identity.Services)
 	vm.remember(before.Binding, st.now)
 	if !e.Identity.Complete() {
+		if st.hasOpen(id, (*Incident).underway) { // the action must start what it has stopped, and on the same computer
+			vm.Identity.Binding.ComputerName = before.Binding.ComputerName
+		}
 		st.setVM(id, vm)
 		st.emit(LogLine{Message: "vm not verified", Keys: []any{"vm", id.String(), "why", e.Identity.Problems()[0]}})
 		return

@@ -85,6 +85,7 @@ func (st *stepper) finalFields(i *Incident, record *CommandRecord, last evidence
 	if record.Command.Boots() && i.class().Server == guard.ServerRuns { // somebody may have begun to stop SQL Server
 		fields = append(fields, evidence.FieldService)
 	}
+	fields = append(fields, guard.FailoverNeeds(st.s.Copies(i.VM), record.Command)...)
 	return append(fields, guard.WorkNeeds(st.finalInput(i, record), record.Command)...)
 }
 
