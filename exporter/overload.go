@@ -12,7 +12,14 @@ const overloadedText = "Hypervigil is overloaded: the exporter could not run dur
 // alert, because an alert needs several failed probes in a row.
 const toleratedStall = 2 * time.Second
 
+// catchUp is how long a stall still slows new probes: all work that came due in it runs at once.
+const catchUp = 2 * time.Second
+
 // starved reports whether the stalls of the exporter can explain a time-out of a probe.
 func (e *Exporter) starved(p *probeRun) bool {
-	return e.meter.Starved(p.start, p.timeout) && e.meter.Load().Lately >= toleratedStall
+	since := p.start
+	if slow := time.Since(p.start) >= p.timeout/2; slow {
+		since = since.Add(-catchUp)
+	}
+	return e.meter.Starved(since, p.timeout) && e.meter.Load().Lately >= toleratedStall
 }
