@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -165,9 +166,8 @@ func (a *realAlertmanager) awaitMarker() {
 }
 
 // setAlerts makes these alerts fire, and returns when all others have ended. Alertmanager takes the alerts of a request one by one, and no
-// group may be sent between two of them:
-//   - A new group with an old alert is sent at once. So firing alerts begin in a later year, which no mail shows.
-//   - All other alerts end at the same instant, after the request.
+// group may be sent between two of them. A new group with an old alert is sent at once. So firing alerts begin in a later year, which no
+// mail shows.
 func (a *realAlertmanager) setAlerts(alerts []firingAlert) {
 	now := time.Now()
 	ended := maps.Clone(a.firing)
@@ -181,7 +181,48 @@ func (a *realAlertmanager) setAlerts(alerts []firingAlert) {
 		alert.EndsAt = alert.StartsAt.AddDate(1, 0, 0)
 		posted = append(posted, alert)
 	}
-	for _, alert := range ended {
+	a.change(http.MethodPost, "/api/v2/alerts", posted)
+	for len(ended) > 0 {
+		next := a.nextToEnd(ended)
+		a.end(next)
+		for key := range next {
+			delete(ended, key)
+		}
+	}
+}
+
+// nextToEnd picks the muted alerts that mute no other, or all if there are none. Alertmanager reads the clock once for a group, and again
+// for its inhibitions. So an alert that ends together with its cause may count as firing, and no longer as muted.
+func (a *realAlertmanager) nextToEnd(alerts map[uint64]firingAlert) map[uint64]firingAlert {
+	var listed []struct {
+		Labels      map[string]string
+		Fingerprint string
+		Status      struct{ InhibitedBy []string }
+	}
+	check(a.t, json.Unmarshal(a.change(http.MethodGet, "/api/v2/alerts", nil), &listed))
+	var muting []string
+	for _, alert := range listed {
+		muting = append(muting, alert.Status.InhibitedBy...)
+	}
+	next := map[uint64]firingAlert{}
+	for _, alert := range listed {
+		key := model.LabelsToSignature(alert.Labels)
+		onlyMuted := len(alert.Status.InhibitedBy) > 0 && !slices.Contains(muting, alert.Fingerprint)
+		if ending, ends := alerts[key]; ends && onlyMuted {
+			next[key] = ending
+		}
+	}
+	if len(next) == 0 {
+		return alerts
+	}
+	return next
+}
+
+// end lets alerts end at the same instant, after the request, and waits for that.
+func (a *realAlertmanager) end(alerts map[uint64]firingAlert) {
+	now := time.Now()
+	var posted []firingAlert
+	for _, alert := range alerts {
 		alert.StartsAt = now
 		alert.EndsAt = now.Add(endsIn)
 		posted = append(posted, alert)
