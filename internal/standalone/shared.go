@@ -127,18 +127,28 @@ func (s *sharedConsole) markWanted() {
 
 func (s *sharedConsole) close() error { return s.moveTo("") }
 
-// moveTo listens on another address, or on none.
+// moveTo listens on another address, or on none. If that fails, it returns to the former one.
 func (s *sharedConsole) moveTo(address string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if address == s.address {
 		return nil
 	}
-	if s.address != "" {
+	former := s.address
+	if former != "" { // it may be in the way of the new listener
 		s.stop()
 		s.logger.Info("shared console closed", "address", s.address)
 		s.address = ""
 	}
+	err := s.open(address)
+	if err != nil {
+		return errors.Join(err, s.open(former))
+	}
+	return nil
+}
+
+// open listens on an address, unless that is empty. The caller holds s.mu.
+func (s *sharedConsole) open(address string) error {
 	if address == "" {
 		return nil
 	}

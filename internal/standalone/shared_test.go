@@ -2,6 +2,7 @@ package standalone
 
 import (
 	"maps"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -197,6 +198,22 @@ func TestSharedFilesThatAreDamagedOpenNothing(t *testing.T) {
 	s.stop()
 	s.running = start(t, s.file)
 	s.hasNoSideDoor()
+}
+
+func TestASharedConsoleThatCannotMoveStaysOpen(t *testing.T) {
+	t.Parallel()
+	taken := must(net.Listen("tcp", "127.0.0.1:0"))
+	defer taken.Close()
+	s := &sharedConsole{listen: net.Listen, logger: slog.New(slog.DiscardHandler)}
+	defer s.close()
+	former := must(freeport.Address())
+	check(t, s.moveTo(former))
+	if s.moveTo(taken.Addr().String()) == nil {
+		t.Error("it has moved to an address that is in use")
+	}
+	connection, err := net.Dial("tcp", former)
+	check(t, err)
+	connection.Close()
 }
 
 // proxyTo forwards only what is below /hv. It removes the path removed, and replaces the header Host.
