@@ -1,5 +1,6 @@
 // Tally runs "go test", and prints a line for each package and the output of each test that failed. It appends a line for each test to a
-// file: the result, the package, the name and the seconds. It fails if "go test" fails.
+// file: the result, the package, the name and the seconds. The first lines of each failure also go to FILE.failures. It fails if "go test"
+// fails.
 //
 //	tally FILE [ARGUMENTS OF GO TEST]
 package main
@@ -34,6 +35,11 @@ func run(file string, args []string) error {
 		return err
 	}
 	defer results.Close()
+	failures, err := os.OpenFile(file+".failures", os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
+	if err != nil {
+		return err
+	}
+	defer failures.Close()
 	test := exec.Command("go", append([]string{"test", "-json"}, args...)...)
 	test.Stderr = os.Stderr
 	events, err := test.StdoutPipe()
@@ -43,7 +49,7 @@ func run(file string, args []string) error {
 	if err := test.Start(); err != nil {
 		return err
 	}
-	return errors.Join(report(events, os.Stdout, results), test.Wait())
+	return errors.Join(report(events, os.Stdout, results, failures), test.Wait())
 }
 
 // event is a line of "go test -json" (go doc cmd/test2json). Without Test, it is about the package.
@@ -52,8 +58,11 @@ type event struct {
 	Elapsed                       float64
 }
 
+// firstLines is how much of a failure is repeated. Its cause is usually there, and long logs follow.
+const firstLines = 15
+
 // report reads the events to their end.
-func report(events io.Reader, out, results io.Writer) error {
+func report(events io.Reader, out, results, failures io.Writer) error {
 	running := map[string]map[string][]string{} // the output so far, by package and test
 	lines := bufio.NewReader(events)
 	for {
@@ -80,6 +89,9 @@ func report(events io.Reader, out, results io.Writer) error {
 			}
 		case "pass", "fail", "skip":
 			fmt.Fprint(out, strings.Join(shown(e, tests), ""))
+			if own := tests[e.Test]; e.Action == "fail" && e.Test != "" {
+				fmt.Fprintf(failures, "%s:\n%s", e.Test, strings.Join(own[:min(len(own), firstLines)], ""))
+			}
 			delete(tests, e.Test)
 			if e.Test != "" {
 				fmt.Fprintln(results, e.Action, e.Package, e.Test, e.Elapsed)

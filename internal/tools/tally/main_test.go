@@ -20,12 +20,15 @@ no JSON
 {"Action":"pass","Package":"a"}
 {"Action":"output","Package":"b","Output":"FAIL b\n"}
 {"Action":"fail","Package":"b"}`
-	var out, results strings.Builder
-	if err := report(strings.NewReader(events), &out, &results); err != nil {
+	var out, results, failures strings.Builder
+	if err := report(strings.NewReader(events), &out, &results, &failures); err != nil {
 		t.Fatal(err)
 	}
 	if want := "x.go:1: undefined: y\nno JSON\ngot 1, want 2\nok a\npanic: test timed out\nFAIL b\n"; out.String() != want {
 		t.Errorf("it prints %q, want %q", &out, want)
+	}
+	if want := "TestBad:\ngot 1, want 2\n"; failures.String() != want {
+		t.Errorf("the failures are %q, want %q", &failures, want)
 	}
 	if want := "pass a TestGood 1.5\nskip a TestSlow 0\nfail b TestBad 0\n"; results.String() != want {
 		t.Errorf("the results are %q, want %q", &results, want)
