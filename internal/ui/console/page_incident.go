@@ -158,8 +158,14 @@ func (p *incidentPage) showsHint(hint guard.Hint) bool {
 // facts lists the short statements that accompany the headline of an incident.
 func facts(i *incident.Incident, cause overview.Cause, now time.Time) []template.HTML {
 	list := []template.HTML{"Since " + short(i.OpenedAt, now) + text(" (%s)", overview.WholeSeconds(now.Sub(i.OpenedAt)))}
-	if end := cmp.Or(i.HealthyAt, i.ClosedAt); !end.IsZero() {
-		list = []template.HTML{"Began at " + short(i.OpenedAt, now) + text(", lasted %s", overview.WholeSeconds(end.Sub(i.OpenedAt)))}
+	ended := func(how string, at time.Time) template.HTML {
+		return "Began at " + short(i.OpenedAt, now) + text(", %s after %s", how, overview.WholeSeconds(at.Sub(i.OpenedAt)))
+	}
+	switch {
+	case !i.HealthyAt.IsZero(): // the outage itself has ended earlier, with the first login
+		list[0] = ended("proven healthy", i.HealthyAt)
+	case !i.ClosedAt.IsZero():
+		list[0] = ended("closed", i.ClosedAt)
 	}
 	if i.Fault.OfService() {
 		list = append(list, text("Service: %s", i.What()))
