@@ -119,6 +119,7 @@ func (q *snapshotQuery) readOthers(ctx context.Context) {
 	read := func(field evidence.Field, do func(context.Context)) { q.startIfWanted(ctx, field, do) }
 	read(evidence.FieldAlert, func(ctx context.Context) { snap.Alert = q.gateway.alertmanagers.Query(ctx, q.query.AlertLabels) })
 	read(evidence.FieldGuest, func(ctx context.Context) { snap.Guest = inGuest(ctx, q.guest(), (*wmi.Guest).Identity) })
+	read(evidence.FieldGuestHost, func(ctx context.Context) { snap.GuestHost = inGuest(ctx, q.guest(), (*wmi.Guest).HostName) })
 	read(evidence.FieldSelf, func(ctx context.Context) { snap.Self = q.self(ctx) })
 	read(evidence.FieldDumps, func(ctx context.Context) { snap.Dumps = q.processes(ctx, sqlDumper) })
 	read(evidence.FieldSetup, func(ctx context.Context) { snap.Setup = q.processes(ctx, sqlSetup) })

@@ -273,6 +273,17 @@ func TestLayersReplicaRunsBesideItsOriginal(t *testing.T) {
 	})
 }
 
+func TestLayersReplicaIsRecoveredBesideADeadHost(t *testing.T) {
+	withReplica(t, "same IDs", func(v *virtual) {
+		v.cause(model.HostPowerOff, "SQL01")
+		v.cause(model.ReplicaFailover, "SQL01").staysUntouched(6 * time.Minute)
+		v.cause(model.ServiceCrash, "SQL01")
+		v.within(5*time.Minute, "Hypervigil heals the crash", func() bool {
+			return strings.Contains(v.get("/api/v1/incidents"), "Recovered by Hypervigil")
+		})
+	})
+}
+
 func smallCluster() model.Spec { return model.Default(model.Paper()).Sized(1, 2) }
 
 // The VM runs on, which is the worst case: everything but the cluster would allow a command.

@@ -1,8 +1,8 @@
 package standalone
 
 import (
-	"maps"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"

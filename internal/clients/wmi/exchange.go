@@ -62,3 +62,9 @@ func (r *GuestReport) read(items []*wsman.Object) {
 		}
 	}
 }
+
+// HostName reads the name of the Hyper-V host, which Data Exchange writes into the guest's registry. It is empty if that service
+// has never run. Hyper-V has kept the key of Virtual PC (learn.microsoft.com, "IVMGuestOS::GetParameter method").
+func (g *Guest) HostName(ctx context.Context) (string, error) {
+	return g.registryText(ctx, `SOFTWARE\Microsoft\Virtual Machine\Guest\Parameters`, "PhysicalHostName")
+}

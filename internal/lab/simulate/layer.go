@@ -156,6 +156,9 @@ func (g *generator) copied(seed uint64) {
 		g.add(Op{Kind: opFault, What: model.HostPowerOff, VM: replicated, For: one(g, 0, g.span(20*time.Second, time.Minute))})
 		change.What = model.ReplicaFailover
 		change.On = ""
+		if seed%2 == 0 { // the replica has the address, but only the original can be seen
+			g.add(Op{Kind: opBlindNode, VM: replicated, Node: replicaHost, For: change.For + time.Minute})
+		}
 	case 5:
 		change.Kind = opReplica
 	}

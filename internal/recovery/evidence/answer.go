@@ -49,7 +49,7 @@ const (
 func (f Field) Source() Source {
 	switch f {
 	case FieldService, FieldDependents, FieldProcess, FieldEvents, FieldGuest, FieldDumps, FieldSetup, FieldStartErrors, FieldStopEvents,
-		FieldRecovery, FieldGuestGroups, FieldRequired:
+		FieldRecovery, FieldGuestGroups, FieldGuestHost, FieldRequired:
 		return FromGuest
 	case FieldHost, FieldViews, FieldActivity, FieldUplinks, FieldMonitoring, FieldPlacement, FieldJob, FieldMigrated, FieldLoads,
 		FieldCopies:
@@ -81,6 +81,7 @@ func (s *Snapshot) appendAnswers(all []Answer) []Answer {
 		answerOf(&s.Setup, FieldSetup, ""),
 		answerOf(&s.Recovery, FieldRecovery, ""),
 		answerOf(&s.GuestGroups, FieldGuestGroups, ""),
+		answerOf(&s.GuestHost, FieldGuestHost, ""),
 		answerOf(&s.Host, FieldHost, ""),
 		answerOf(&s.Activity, FieldActivity, ""),
 		answerOf(&s.Uplinks, FieldUplinks, ""),

@@ -47,6 +47,11 @@ func (l HostLists) Running() []wmi.VirtualMachine {
 	return slices.DeleteFunc(l.All(), func(vm wmi.VirtualMachine) bool { return vm.State != wmi.VMRunning })
 }
 
+// Replicated reports whether one of the VMs takes part in Hyper-V Replica.
+func (l HostLists) Replicated() bool {
+	return slices.ContainsFunc(l.All(), func(vm wmi.VirtualMachine) bool { return vm.Replication != "" })
+}
+
 // Silent lists the hosts that did not answer, in alphabetical order.
 func (l HostLists) Silent() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(l)), func(host string) bool { return l[host].Known() })

@@ -46,6 +46,8 @@ const (
 	FieldLoads Field = "loads"
 	// FieldRecovery is read before a rung that ends a service's process.
 	FieldRecovery Field = "recovery"
+	// FieldGuestHost is read if another copy of the VM may run on a standalone host.
+	FieldGuestHost Field = "guest_host"
 	// FieldGuestGroups is read if a stopped instance with availability groups may be started.
 	FieldGuestGroups Field = "guest_groups"
 	FieldSelf        Field = "own" // which parts of Hypervigil run in the VM
@@ -118,6 +120,8 @@ type Snapshot struct {
 	Recovery Reading[[]wmi.RecoveryAction] `json:"recovery,omitzero"`
 	// RecoveryDelays are how long Windows waits before each of these actions.
 	RecoveryDelays []time.Duration `json:"recovery_delays_ns,omitempty"`
+	// GuestHost is the Hyper-V host according to the guest; empty if that knows none.
+	GuestHost Reading[string] `json:"guest_host,omitzero"`
 	// GuestGroups are the groups of the cluster to which the guest itself belongs, with those of its availability groups.
 	GuestGroups Reading[[]wmi.Group] `json:"guest_groups,omitzero"`
 	// Diagnostics is the newest health report of SQL Server on an open connection.

@@ -85,6 +85,8 @@ func About(a evidence.Answer) string {
 		return "a dump (Win32_Process)"
 	case evidence.FieldSetup:
 		return "SQL Server's setup (Win32_Process)"
+	case evidence.FieldGuestHost:
+		return "the guest's host (StdRegProv)"
 	case evidence.FieldSiblings:
 		return "the login to instance " + a.Node
 	case evidence.FieldHost:

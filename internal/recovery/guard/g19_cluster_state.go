@@ -39,7 +39,9 @@ func clusterStateGuard() Guard {
 }
 
 func (in *Input) clusterStateNeeds() []evidence.Field {
-	return addIf([]evidence.Field{evidence.FieldViews, evidence.FieldGuest, evidence.FieldHost}, in.moving(), evidence.FieldPlacement)
+	list := []evidence.Field{evidence.FieldViews, evidence.FieldGuest, evidence.FieldHost}
+	list = addIf(list, in.mayHideCopy(), evidence.FieldGuestHost)
+	return addIf(list, in.moving(), evidence.FieldPlacement)
 }
 
 // clusterState is G19 in a cluster. The nodes that answer must agree and show quorum, and the cluster must not be moving the role. Its

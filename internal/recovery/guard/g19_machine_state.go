@@ -37,8 +37,9 @@ func guestAnswering(in *Input, snap *evidence.Snapshot) Verdict {
 // hostState is G19 for a VM on standalone hosts.
 func hostState(in *Input, snap *evidence.Snapshot) Verdict {
 	placed := in.runsOnlyOn(snap, in.lastOwner())
-	if v := in.guestIsNoOriginal(snap); v.Stops() && snap.Guest.Known() {
-		placed = mostRestrictive(placed, v)
+	guestCounts := snap.Guest.Known() && !placed.Stops()
+	if v := in.guestRunsOn(snap, in.lastOwner()); v.Stops() && guestCounts {
+		return v
 	}
 	if in.Rung.Kind() == config.OnService && !placed.Stops() {
 		return mostRestrictive(guestAnswering(in, snap), in.partnersAnswer(snap), placed)
@@ -119,8 +120,7 @@ func (in *Input) lastAnswers(newest *evidence.Snapshot) evidence.HostLists {
 func (in *Input) partnersAnswer(snap *evidence.Snapshot) Verdict {
 	text := "the VM ran twice, and may still run on %s, which does not answer"
 	hosts := slices.Clone(in.RanTwiceOn)
-	replicated := slices.ContainsFunc(snap.Copies.All(), func(vm wmi.VirtualMachine) bool { return vm.Replication != "" })
-	if in.endsGuest() && replicated {
+	if in.endsGuest() && snap.Copies.Replicated() {
 		text = "the VM is replicated, and another copy may run on %s, which does not answer"
 		hosts = slices.Clone(in.Hosts)
 	}
@@ -146,7 +146,7 @@ func (in *Input) checkHost(snap *evidence.Snapshot, cmd remedy.Command, owner st
 	if v := in.runsOnlyOn(snap, owner); v.Stops() {
 		return v, true
 	}
-	if v := in.guestIsNoOriginal(snap); v.Stops() && goesToGuest(cmd) {
+	if v := in.guestRunsOn(snap, owner); v.Stops() && goesToGuest(cmd) {
 		return v, true
 	}
 	approved := slices.ContainsFunc(in.Proposed, func(v Verdict) bool { return v.Reason == reasonPartnerSilent })

@@ -71,6 +71,8 @@ type Input struct {
 	// Hosts are those of the VM's entry. RanTwiceOn are those that ran the VM beside another, and have not reported the end of that.
 	Hosts      []string
 	RanTwiceOn []string
+	// HostSilent says that one of the Hosts did not answer the newest sample.
+	HostSilent bool
 	// DrainedNodes are the nodes that were paused or drained when they were last up, and since when each is down; zero while it is
 	// up or not yet known to be down.
 	DrainedNodes map[string]time.Time

@@ -34,6 +34,7 @@ func on(layer config.Layer, in guard.Input, changes ...func(*guard.Input)) guard
 			r.Host, in.Owners, in.Samples = evidence.Reading[wmi.VirtualMachine]{}, nil, 0
 			continue
 		}
+		r.GuestHost = known("HV1")
 		r.Copies = evidence.HostLists{}
 		copyOn("HV1", wmi.VMRunning, wmi.ReplicationOriginal)(r)
 		copyOn("HV2", wmi.VMOff, wmi.ReplicationReplica)(r)
@@ -181,26 +182,23 @@ func TestOnlyTheOwnHostFailsTheTiming(t *testing.T) {
 	}
 }
 
-func TestOnlyItsBootTellsAReplicaFromAHiddenOriginal(t *testing.T) {
+func TestTheGuestNamesItsHostWhileAnotherIsSilent(t *testing.T) {
 	t.Parallel()
-	started := now.Add(-time.Hour)
 	for name, c := range map[string]struct {
-		original func(*evidence.Snapshot)
-		booted   time.Time
-		reason   string
+		part   wmi.ReplicaPart
+		named  evidence.Reading[string]
+		reason string
 	}{
-		"with the replica":    {silentHost("HV2"), started.Add(10 * time.Second), ""},
-		"before the replica":  {silentHost("HV2"), started.Add(-time.Second), "runs_twice"},
-		"long after it":       {silentHost("HV2"), started.Add(3 * time.Minute), "runs_twice"},
-		"at an unknown time":  {silentHost("HV2"), time.Time{}, "runs_twice"},
-		"the original is off": {copyOn("HV2", wmi.VMOff, wmi.ReplicationOriginal), now, ""},
+		"the replica answers":                {wmi.ReplicationFailedOver, known("hv1"), ""},
+		"the hidden original answers":        {wmi.ReplicationFailedOver, known("HV2"), "runs_twice"},
+		"the hidden replica answers":         {wmi.ReplicationOriginal, known("HV2"), "runs_twice"},
+		"the original of a restored VM does": {"", known("HV2"), "runs_twice"},
+		"no Data Exchange":                   {wmi.ReplicationOriginal, known(""), "unreadable"},
+		"no right":                           {"", lost[string](dial.Permission), "unreadable"},
+		"no Data Exchange, and no replica":   {"", known(""), ""},
 	} {
-		in := on(config.LayerHost, passing(), each(c.original), each(func(r *evidence.Snapshot) {
-			copyOn("HV1", wmi.VMRunning, wmi.ReplicationFailedOver)(r)
-			copyOn("HV3", wmi.VMOff, wmi.ReplicationReplica)(r) // an extended replica
-			r.Host.Value.LastStateChange = started
-			r.Guest.Value.LastBoot = c.booted
-		}))
+		in := on(config.LayerHost, passing(), each(silentHost("HV2")), each(copyOn("HV1", wmi.VMRunning, c.part)))
+		each(func(r *evidence.Snapshot) { r.GuestHost = c.named })(&in)
 		start := remedy.Command{Method: remedy.StartService, Service: in.Service}
 		for _, v := range []guard.Verdict{says(t, "G19", in), guard.Revalidate(in, start, "HV1")} {
 			if v.Reason != c.reason {

@@ -92,6 +92,7 @@ func (st *stepper) addHosts(in *guard.Input, id evidence.VM) {
 		in.Hosts = append(in.Hosts, node.Name)
 	}
 	in.RanTwiceOn = st.s.Clusters[id.Cluster].ranTwice[id.Name]
+	in.HostSilent = len(st.s.Clusters[id.Cluster].Seen.VMs.Silent()) > 0
 	if st.s.listedApart(id) {
 		in.Samples = st.s.Clusters[id.Cluster].listings
 	}

@@ -85,8 +85,8 @@ func (st *stepper) finalFields(i *Incident, record *CommandRecord, last evidence
 	if record.Command.Boots() && i.class().Server == guard.ServerRuns { // somebody may have begun to stop SQL Server
 		fields = append(fields, evidence.FieldService)
 	}
-	fields = append(fields, guard.FailoverNeeds(st.s.Copies(i.VM), record.Command)...)
-	return append(fields, guard.WorkNeeds(st.finalInput(i, record), record.Command)...)
+	in := st.finalInput(i, record)
+	return slices.Concat(fields, guard.CopyNeeds(in, record.Command), guard.WorkNeeds(in, record.Command))
 }
 
 // finalInput is what the final check of a command may look at, without its own snapshot.

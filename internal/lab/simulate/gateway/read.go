@@ -48,7 +48,7 @@ func (f *Fake) latency(a evidence.Query, took time.Duration) time.Duration {
 			}
 		case evidence.FieldService, evidence.FieldDependents, evidence.FieldProcess, evidence.FieldEvents, evidence.FieldGuest,
 			evidence.FieldDumps, evidence.FieldSetup, evidence.FieldStartErrors, evidence.FieldRecovery, evidence.FieldGuestGroups,
-			evidence.FieldStopEvents, evidence.FieldRequired, evidence.FieldWitness:
+			evidence.FieldStopEvents, evidence.FieldRequired, evidence.FieldWitness, evidence.FieldGuestHost:
 			late = f.Deaf(a.VM.Name) != dial.Answered
 		case evidence.FieldSiblings:
 			for _, q := range f.entry(a.VM).SQLServers {
@@ -149,6 +149,8 @@ func (f *Fake) Read(a evidence.Query, at time.Time) evidence.Snapshot {
 			r.StormCheck = evidence.Reading[evidence.StormCheck]{At: at, Value: f.stormCheck(a.VM)}
 		case evidence.FieldActivity:
 			r.Activity = f.activity(a, vm.Name, at)
+		case evidence.FieldGuestHost:
+			r.GuestHost = known(v.Owner, at, deaf)
 		case evidence.FieldGuestGroups:
 			r.GuestGroups = f.guestGroups(v, at, deaf)
 		case evidence.FieldDumps:

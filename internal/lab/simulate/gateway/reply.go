@@ -77,6 +77,8 @@ func (f *Fake) replies(q evidence.Query, r *evidence.Snapshot, quick, took time.
 			add(field, "", r.Required.Known(), quick)
 		case evidence.FieldGuest:
 			add(field, "", r.Guest.Known(), quick)
+		case evidence.FieldGuestHost:
+			add(field, "", r.GuestHost.Known(), quick)
 		case evidence.FieldDumps:
 			add(field, "", r.Dumps.Known(), quick)
 		case evidence.FieldSetup:

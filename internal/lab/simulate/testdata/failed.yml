@@ -837,3 +837,14 @@
     - {at: 1m33.946s, kind: blind-node, vm: SQL01, node: HV1, for: 5m24.134s}
     - {at: 1m34.946s, kind: fault, vm: SQL01, what: replica-started, for: 5m24.134s}
     - {at: 6m58.08s, kind: fault, vm: SQL03, instance: MSSQLSERVER, what: vm-at-work, component: dump, for: 1m26.116s, when: PLANNED}
+- name: the original starts again while its replica has the address, on a silent host
+  variant: one restart an hour
+  seed: 1798685626750135154
+  runs_on: host
+  paced: true
+  ops:
+    - {at: 1s, kind: fault, vm: SQL01, what: host-power-off, for: 51.679s}
+    - {at: 3.558s, kind: fault, vm: SQL01, what: replica-failover, for: 2m18.524s}
+    - {at: 23.191s, kind: blind-node, vm: SQL01, node: HV3, instance: MSSQLSERVER, for: 1m57.946s}
+    - {at: 24.851s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: service-crash}
+    - {at: 50.513s, kind: ack}
