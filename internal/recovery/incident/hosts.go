@@ -99,7 +99,11 @@ func (st *stepper) addHosts(in *guard.Input, id evidence.VM) {
 }
 
 // place is the host of a clustered role, or of a VM without one. key is its key in Cluster.Owners.
-type place struct{ key, host string }
+type place struct {
+	key, host string
+	// newlyAlone says that a second copy may have had the VM's address until this sample. The last move has then ended only now.
+	newlyAlone bool
+}
 
 // places lists where a sample shows the roles of its trusted view, and the VMs without a cluster.
 func (s *State) places(sample Sampled, view wmi.View, entry *config.Cluster) []place {
@@ -113,9 +117,18 @@ func (s *State) places(sample Sampled, view wmi.View, entry *config.Cluster) []p
 		if slices.Contains(s.hiddenCopies(sample.VMs, id), s.Owner(id)) {
 			continue // the other copy only seems to be the only one
 		}
-		list = append(list, place{key: vm.GroupName(), host: hostOf(s.copiesIn(sample.VMs, id), s.Owner(id))})
+		copies := s.copiesIn(sample.VMs, id)
+		newlyAlone := mayRunTwice(s.Copies(id)) && !mayRunTwice(copies)
+		list = append(list, place{key: vm.GroupName(), host: hostOf(copies, s.Owner(id)), newlyAlone: newlyAlone})
 	}
 	return list
+}
+
+// mayRunTwice reports whether two copies run, or a replica whose original cannot be seen.
+func mayRunTwice(copies evidence.HostLists) bool {
+	all := copies.All()
+	onlyReplicaSeen := len(all) == 1 && all[0].Replication == wmi.ReplicationFailedOver
+	return onlyReplicaSeen || len(copies.Running()) > 1
 }
 
 // hostOf is the host of a VM's only running copy. Otherwise the VM stays where it was, or begins on a host that has more than its replica.

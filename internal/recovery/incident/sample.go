@@ -68,6 +68,11 @@ func (st *stepper) updateOwners(cluster string, before map[string][]guard.Owners
 	for _, p := range places {
 		history := owners[p.key]
 		sameOwner := len(history) > 0 && history[len(history)-1].Node == p.host
+		if sameOwner && p.newlyAlone {
+			owners[p.key] = slices.Clone(history)
+			owners[p.key][len(history)-1].Since = st.now
+			changed = true
+		}
 		if p.host == "" || sameOwner {
 			continue
 		}

@@ -848,3 +848,14 @@
     - {at: 23.191s, kind: blind-node, vm: SQL01, node: HV3, instance: MSSQLSERVER, for: 1m57.946s}
     - {at: 24.851s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: service-crash}
     - {at: 50.513s, kind: ack}
+- name: a failover is completed long after the replica was started beside a hidden original
+  variant: weaker limits elsewhere
+  seed: 1798686923648072020
+  runs_on: host
+  quirks: [generic-move-error, parameters-ignored, parameters-stall]
+  paced: true
+  ops:
+    - {at: 3.238s, kind: blind-node, vm: SQL01, node: HV1, for: 5m44.043s}
+    - {at: 4.238s, kind: fault, vm: SQL01, what: replica-started, for: 5m44.043s}
+    - {at: 5m52.043s, kind: fault, vm: SQL01, what: replica-failover, for: 1m4.626s}
+    - {at: 6m5.365s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: sql-hang}
