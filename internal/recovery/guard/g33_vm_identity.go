@@ -59,7 +59,8 @@ func vmIdentity(in *Input) Verdict {
 	}
 	if g := snap.Guest; g.Known() {
 		if !strings.EqualFold(g.Value.ComputerName, verified.ComputerName) {
-			return refuse("other_machine", "the guest's computer name is %q, but %q was verified", g.Value.ComputerName, verified.ComputerName)
+			return refuse("other_machine", "the guest's computer name is %q, but %q was verified", g.Value.ComputerName, verified.ComputerName).
+				withHint("correct the address in hypervigil.yml or in DNS; if the machine was renamed or replaced, give its entry the new name")
 		}
 		hasUUID := in.RunsOn.Has(config.LayerHost) || !wmi.PlaceholderID(verified.ProductUUID)
 		if hasUUID && !wmi.SameMachineID(g.Value.ProductUUID, verified.ProductUUID) {

@@ -150,6 +150,7 @@ func (st *stepper) identityVerified(e IdentityVerified) {
 		vm.noteDatabases(instance, base.Databases, false, base.At)
 	}
 	id := e.Identity.VM
+	e.Identity = e.Identity.Following(vm.Identity.Binding)
 	if !replacesProof(e.Identity, vm.Identity, st.s.names[st.s.inventoried[id]]) {
 		st.setVM(id, vm)
 		return

@@ -859,3 +859,14 @@
     - {at: 4.238s, kind: fault, vm: SQL01, what: replica-started, for: 5m44.043s}
     - {at: 5m52.043s, kind: fault, vm: SQL01, what: replica-failover, for: 1m4.626s}
     - {at: 6m5.365s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: sql-hang}
+- name: a machine without a host is verified again while its address leads to another
+  variant: many restarts allowed
+  seed: 1798687611396466412
+  runs_on: other
+  quirks: [generic-move-error, load-of-host]
+  paced: true
+  ops:
+    - {at: 9.372s, kind: fault, vm: SQL01, what: guest-restart, for: 5m35.603s}
+    - {at: 10.372s, kind: fault, vm: SQL01, what: power-loss, for: 5m35.603s}
+    - {at: 5m51.353s, kind: swap, vm: SQL01, what: SQL02, for: 1m51.092s}
+    - {at: 5m52.201s, kind: fault, vm: SQL02, what: service-crash}

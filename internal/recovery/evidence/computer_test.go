@@ -1,0 +1,32 @@
+package evidence
+
+import (
+	"testing"
+
+	"github.com/hypervigil/hypervigil/internal/config"
+)
+
+func TestWithoutAHostTheComputerMustStayTheSame(t *testing.T) {
+	t.Parallel()
+	var before Binding
+	for n, step := range []struct {
+		address, answers string
+		refused          bool
+	}{
+		{"a", "FIRST", false},
+		{"a", "STRANGER", true},
+		{"a", "", false},
+		{"a", "STRANGER", true},
+		{"a", "first", false},
+		{"b", "SECOND", false},
+		{"b", "ERP", false},
+		{"b", "SECOND", true},
+	} {
+		names := Names{Guest: step.address, RunsOn: config.LayerWindows}
+		proof := Identity{VM: VM{Name: "erp"}, Binding: Binding{ComputerName: step.answers, Names: names}}.Following(before)
+		if (len(proof.Missing) > 0) != step.refused {
+			t.Errorf("step %d, %+v: %q", n, step, proof.Missing)
+		}
+		before = proof.Binding
+	}
+}
