@@ -147,7 +147,8 @@ func (r *renaming) holdBack() bool {
 	case brakeLatch:
 		w.apply(Op{Kind: opOutcome, What: outcomeFails})
 		r.crash()
-		failed := r.starts == 1 && !r.server.Up && !r.noLogon
+		stopped := r.server.Service().State == wmi.ServiceStopped // it starts if the command of another VM has failed instead
+		failed := r.starts == 1 && stopped && !r.noLogon
 		w.apply(Op{Kind: opStart, VM: r.VM, Instance: r.server.Instance})
 		w.run(w.now.Add(time.Minute))
 		return failed && r.healthy()

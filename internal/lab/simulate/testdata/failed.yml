@@ -870,3 +870,17 @@
     - {at: 10.372s, kind: fault, vm: SQL01, what: power-loss, for: 5m35.603s}
     - {at: 5m51.353s, kind: swap, vm: SQL01, what: SQL02, for: 1m51.092s}
     - {at: 5m52.201s, kind: fault, vm: SQL02, what: service-crash}
+- name: another VM's command takes the failure that was meant for the renamed VM
+  variant: services
+  seed: 1798688703619922509
+  runs_on: other
+  paced: true
+  ops:
+    - {at: 12.218s, kind: false-alert, vm: SQL01, instance: W3SVC, what: windows_service_hang, for: 1m20.766s}
+    - {at: 12.218s, kind: crash, vm: SQL01, node: HV2, instance: MSSQLSERVER, what: lost, for: 13.546s, when: ISSUED}
+    - {at: 12.218s, kind: service, vm: SQL01, instance: W3SVC, what: sticks, for: 1m44.565s}
+    - {at: 12.218s, kind: service, vm: SQL01, instance: W3SVC, what: crashes}
+    - {at: 33.984s, kind: ack}
+  renamed:
+    vm: SQL02
+    brake: failed action
