@@ -70,7 +70,7 @@ func TestWhatHealedShowsNoGrowingTime(t *testing.T) {
 		i.Phase, i.Offer, i.Healthy, i.OpenedAt = incident.Verifying, nil, 1, time.Now().Add(-56*time.Second)
 		i.HealthyAt = i.OpenedAt.Add(4 * time.Second)
 	})
-	for path, want := range map[string]string{"/": "back since <time", "/incidents/one": "lasted 4 s"} {
+	for path, want := range map[string]string{"/": "back since <time", "/incidents/one": "proven healthy after 4 s"} {
 		if page := b.send("GET", path, nil).Body.String(); !strings.Contains(page, want) {
 			t.Errorf("GET %s lacks %q:\n%s", path, want, page)
 		}
