@@ -126,8 +126,8 @@ func (s *State) places(sample Sampled, view wmi.View, entry *config.Cluster) []p
 
 // mayRunTwice reports whether two copies run, or a replica whose original cannot be seen.
 func mayRunTwice(copies evidence.HostLists) bool {
-	all := copies.All()
-	onlyReplicaSeen := len(all) == 1 && all[0].Replication == wmi.ReplicationFailedOver
+	active := slices.DeleteFunc(copies.All(), func(vm wmi.VirtualMachine) bool { return vm.Replication == wmi.ReplicationReplica })
+	onlyReplicaSeen := len(active) == 1 && active[0].Replication == wmi.ReplicationFailedOver
 	return onlyReplicaSeen || len(copies.Running()) > 1
 }
 

@@ -101,3 +101,13 @@ func TestTheFinalCheckAsksAHostThatIsBack(t *testing.T) {
 		t.Errorf("it asks %v, want both hosts", hosts)
 	}
 }
+
+func TestAnExtendedReplicaIsNoOriginal(t *testing.T) {
+	t.Parallel()
+	for other, want := range map[wmi.ReplicaPart]bool{wmi.ReplicationReplica: true, wmi.ReplicationOriginal: false} {
+		vms := []wmi.VirtualMachine{{State: wmi.VMRunning, Replication: wmi.ReplicationFailedOver}, {State: wmi.VMOff, Replication: other}}
+		if got := mayRunTwice(evidence.HostLists{"N1": {At: time.Unix(1, 0), Value: vms}}); got != want {
+			t.Errorf("the other copy is the %s: may run twice = %t, want %t", other, got, want)
+		}
+	}
+}
