@@ -19,7 +19,8 @@ func (i Identity) Following(before Binding) Identity {
 		return i
 	}
 	i.Binding.ComputerName = known // for the next proof
-	if answered != "" {            // no contradiction: the old proof must still count when the address is corrected
+	if answered != "" {
+		// This is no contradiction, because the old proof must still count when the address is corrected.
 		const text = "computer %s answers in place of %s (if that is intended, set name: %[1]s in hypervigil.yml)"
 		i.Missing = append(slices.Clip(i.Missing), fmt.Sprintf(text, answered, known))
 	}

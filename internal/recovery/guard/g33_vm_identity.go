@@ -60,7 +60,7 @@ func vmIdentity(in *Input) Verdict {
 	if g := snap.Guest; g.Known() {
 		if !strings.EqualFold(g.Value.ComputerName, verified.ComputerName) {
 			return refuse("other_machine", "the guest's computer name is %q, but %q was verified", g.Value.ComputerName, verified.ComputerName).
-				withHint("correct the address in hypervigil.yml or in DNS; if the machine was renamed or replaced, give its entry the new name")
+				withHint("correct the address in DNS or in hypervigil.yml; with runs_on: other, a renamed machine needs its new name there")
 		}
 		hasUUID := in.RunsOn.Has(config.LayerHost) || !wmi.PlaceholderID(verified.ProductUUID)
 		if hasUUID && !wmi.SameMachineID(g.Value.ProductUUID, verified.ProductUUID) {
