@@ -7,22 +7,43 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 )
 
-// Following judges a new proof by the one before. Without a host, any healthy computer at the address passes a proof. So the computer must
-// stay the same, unless hypervigil.yml has a new address or the new computer's name.
-func (i Identity) Following(before Binding) Identity {
-	known := before.ComputerName
-	goesByName := known != "" && before.Machine() == known
-	sameEntry := before.Names.Guest == i.Binding.Names.Guest && before.Names.sameLayer(i.Binding.Names)
-	answered := i.Binding.ComputerName
-	expected := wmi.SameComputer(answered, known) || wmi.SameComputer(answered, i.VM.Name)
-	if !goesByName || !sameEntry || expected {
+// Following judges a new proof by the one before. Without a host, any healthy computer at the address passes a proof. So a verified
+// computer must stay the same, unless hypervigil.yml has a new address or the new computer's name.
+func (i Identity) Following(before Identity) Identity {
+	if !before.pinsComputer(i.Binding.Names) {
 		return i
 	}
-	i.Binding.ComputerName = known // for the next proof
-	if answered != "" {
-		// This is no contradiction, because the old proof must still count when the address is corrected.
-		const text = "computer %s answers in place of %s (if that is intended, set name: %[1]s in hypervigil.yml)"
-		i.Missing = append(slices.Clip(i.Missing), fmt.Sprintf(text, answered, known))
+	answered := i.Binding.ComputerName
+	expected := wmi.SameComputer(answered, before.Binding.ComputerName) || wmi.SameComputer(answered, i.VM.Name)
+	if expected && len(i.Problems()) == 0 {
+		return i
 	}
+	i.Binding.ComputerName = before.Binding.ComputerName
+	i.Binding.ServerNames = before.Binding.ServerNames
+	i.Binding.Inherited = true
+	if expected || answered == "" {
+		return i
+	}
+	i.Stranger = answered
+	i.Baseline = before.Baseline
+	i.Services = before.Services
+	// This is no contradiction, because the old proof must still count when the address is corrected.
+	i.Missing = append(slices.Clip(i.Missing), i.AboutStranger())
 	return i
+}
+
+// pinsComputer reports whether a computer without a host was verified at the address in these names.
+func (i Identity) pinsComputer(listed Names) bool {
+	b := i.Binding
+	verified := i.Complete() || b.Inherited
+	goesByName := b.ComputerName != "" && b.Machine() == b.ComputerName
+	sameEntry := b.Names.Guest == listed.Guest && b.Names.sameLayer(listed)
+	return verified && goesByName && sameEntry
+}
+
+// AboutStranger tells an operator of Stranger.
+func (i Identity) AboutStranger() string {
+	const text = "computer %s answers in place of %s " +
+		"(if that is intended, set name: %[1]s in hypervigil.yml; pauses and never_touch then need that name too)"
+	return fmt.Sprintf(text, i.Stranger, i.Binding.ComputerName)
 }

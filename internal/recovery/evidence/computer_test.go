@@ -2,13 +2,14 @@ package evidence
 
 import (
 	"testing"
+	"time"
 
 	"github.com/hypervigil/hypervigil/internal/config"
 )
 
 func TestWithoutAHostTheComputerMustStayTheSame(t *testing.T) {
 	t.Parallel()
-	var before Binding
+	var before Identity
 	for n, step := range []struct {
 		address, answers string
 		refused          bool
@@ -27,6 +28,7 @@ func TestWithoutAHostTheComputerMustStayTheSame(t *testing.T) {
 		if (len(proof.Missing) > 0) != step.refused {
 			t.Errorf("step %d, %+v: %q", n, step, proof.Missing)
 		}
-		before = proof.Binding
+		proof.At = time.Unix(1, 0)
+		before = proof
 	}
 }

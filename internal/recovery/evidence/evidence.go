@@ -219,6 +219,8 @@ type Binding struct {
 	Names Names `json:"names"`
 	// Partners are the other IDs that the VM has on standalone hosts, as an original or as a replica.
 	Partners []string `json:"partners,omitempty"`
+	// Inherited says that this proof failed, and has ComputerName and ServerNames from the last complete one.
+	Inherited bool `json:"inherited,omitempty"`
 }
 
 // IDs lists the ID of the VM and those of its partners.

@@ -102,6 +102,8 @@ type Identity struct {
 	Missing  []string                   `json:"missing,omitempty"`
 	// Differs lists contradictions: the names and addresses belong to different machines. These always count.
 	Differs []string `json:"differs,omitempty"`
+	// Stranger is another computer than the verified one, if that has answered the newest try; see Following.
+	Stranger string `json:"stranger,omitempty"`
 }
 
 // Complete reports whether the proof is complete.

@@ -47,6 +47,7 @@ type clusterSnapshot struct {
 	StormVMs []string            `json:"storm_vms,omitempty"`
 	Listings int                 `json:"listings,omitempty"`
 	RanTwice map[string][]string `json:"ran_twice,omitempty"`
+	AloneOn  map[string]string   `json:"alone_on,omitempty"`
 }
 
 // vmSnapshot is a VM, and what its own JSON leaves out.
@@ -88,6 +89,7 @@ func Snapshot(s State) ([]byte, error) {
 	for name, c := range s.Clusters {
 		out.Clusters[name] = clusterSnapshot{
 			Cluster: c, Samples: c.Samples, Lab: c.Lab, StormVMs: c.stormVMs, Listings: c.listings, RanTwice: c.ranTwice,
+			AloneOn: c.aloneOn,
 		}
 	}
 	for id, vm := range s.VMs.All() {
@@ -144,6 +146,7 @@ func Resume(b []byte, cfg *config.Config) (State, error) {
 		cluster.Samples = c.Samples
 		cluster.listings = c.Listings
 		cluster.ranTwice = c.RanTwice
+		cluster.aloneOn = c.AloneOn
 		cluster.Lab = c.Lab
 		s.Clusters[name] = cluster
 	}

@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -40,7 +41,7 @@ func (st *stepper) listed(sample Sampled, cluster Cluster, entry *config.Cluster
 	if len(sample.VMs.Silent()) < len(sample.VMs) {
 		cluster.listings++
 	}
-	owners, changed := st.updateOwners(entry.Name, cluster.Owners, st.s.places(sample, wmi.View{}, entry))
+	owners, changed := st.updateOwners(entry.Name, cluster.Owners, st.s.places(sample, wmi.View{}, cluster.aloneOn))
 	cluster.Owners = owners
 	if changed {
 		st.storeCluster(entry.Name, cluster)
@@ -63,13 +64,21 @@ func (st *stepper) withLists(sample Sampled, cluster Cluster, entry *config.Clus
 	}
 	cluster.Seen.SilentAt = silentAt
 	cluster.ranTwice = map[string][]string{}
+	aloneOn := map[string]string{}
+	maps.Copy(aloneOn, cluster.aloneOn)
+	cluster.aloneOn = aloneOn
 	for _, vm := range entry.VirtualMachines {
 		id := evidence.VM{Cluster: entry.Name, Name: vm.Name}
 		hosts := st.s.hiddenCopies(sample.VMs, id)
-		running := st.s.copiesIn(sample.VMs, id).Running()
+		copies := st.s.copiesIn(sample.VMs, id)
+		running := copies.Running()
+		if len(running) == 1 {
+			aloneOn[vm.Name] = cmp.Or(soleHost(copies), aloneOn[vm.Name])
+		}
 		if len(hosts) == 0 && len(running) < 2 {
 			continue
 		}
+		aloneOn[vm.Name] = ""
 		for _, one := range running {
 			hosts = append(hosts, one.Host)
 		}
@@ -105,8 +114,9 @@ type place struct {
 	newlyAlone bool
 }
 
-// places lists where a sample shows the roles of its trusted view, and the VMs without a cluster.
-func (s *State) places(sample Sampled, view wmi.View, entry *config.Cluster) []place {
+// places lists where a sample shows the roles of its trusted view, and the VMs without a cluster. aloneOn includes the sample.
+func (s *State) places(sample Sampled, view wmi.View, aloneOn map[string]string) []place {
+	entry := s.Config.Cluster(sample.Cluster)
 	list := make([]place, 0, len(view.Groups))
 	for _, g := range view.Groups {
 		list = append(list, place{key: g.Name, host: g.Owner})
@@ -117,18 +127,23 @@ func (s *State) places(sample Sampled, view wmi.View, entry *config.Cluster) []p
 		if slices.Contains(s.hiddenCopies(sample.VMs, id), s.Owner(id)) {
 			continue // the other copy only seems to be the only one
 		}
-		copies := s.copiesIn(sample.VMs, id)
-		newlyAlone := mayRunTwice(s.Copies(id)) && !mayRunTwice(copies)
-		list = append(list, place{key: vm.GroupName(), host: hostOf(copies, s.Owner(id)), newlyAlone: newlyAlone})
+		host := hostOf(s.copiesIn(sample.VMs, id), s.Owner(id))
+		wasAloneOn, ranBefore := s.Clusters[id.Cluster].aloneOn[id.Name]
+		newlyAlone := ranBefore && wasAloneOn != host && aloneOn[id.Name] == host
+		list = append(list, place{key: vm.GroupName(), host: host, newlyAlone: newlyAlone})
 	}
 	return list
 }
 
-// mayRunTwice reports whether two copies run, or a replica whose original cannot be seen.
-func mayRunTwice(copies evidence.HostLists) bool {
+// soleHost is the host of a VM's only running copy. It is empty if there is none, or if that is a replica whose original cannot be seen.
+func soleHost(copies evidence.HostLists) string {
 	active := slices.DeleteFunc(copies.All(), func(vm wmi.VirtualMachine) bool { return vm.Replication == wmi.ReplicationReplica })
 	onlyReplicaSeen := len(active) == 1 && active[0].Replication == wmi.ReplicationFailedOver
-	return onlyReplicaSeen || len(copies.Running()) > 1
+	running := copies.Running()
+	if onlyReplicaSeen || len(running) != 1 {
+		return ""
+	}
+	return running[0].Host
 }
 
 // hostOf is the host of a VM's only running copy. Otherwise the VM stays where it was, or begins on a host that has more than its replica.

@@ -32,17 +32,7 @@ clusters:
 
 // listStates delivers the state of the unclustered VM on each host. VMUnknown: the host is silent.
 func listStates(st *stepper, n1, n2 wmi.VMState) (sample Sampled, in guard.Input) {
-	st.now = st.now.Add(time.Second)
-	sample = Sampled{At: At(st.now), Cluster: "main", Part: OnlyLists, VMs: evidence.HostLists{}}
-	for host, state := range map[string]wmi.VMState{"N1": n1, "N2": n2} {
-		list := evidence.Reading[[]wmi.VirtualMachine]{At: st.now, Took: time.Second, Failure: dial.TCPTimeout}
-		if state != wmi.VMUnknown {
-			list.Failure = dial.Answered
-			list.Value = []wmi.VirtualMachine{{ID: "b", Name: "B", Host: host, State: state}}
-		}
-		sample.VMs[host] = list
-	}
-	st.s, _ = Step(st.s, sample)
+	sample = listCopies(st, wmi.VirtualMachine{State: n1}, wmi.VirtualMachine{State: n2})
 	st.addHosts(&in, unclustered)
 	return sample, in
 }
@@ -104,10 +94,73 @@ func TestTheFinalCheckAsksAHostThatIsBack(t *testing.T) {
 
 func TestAnExtendedReplicaIsNoOriginal(t *testing.T) {
 	t.Parallel()
-	for other, want := range map[wmi.ReplicaPart]bool{wmi.ReplicationReplica: true, wmi.ReplicationOriginal: false} {
-		vms := []wmi.VirtualMachine{{State: wmi.VMRunning, Replication: wmi.ReplicationFailedOver}, {State: wmi.VMOff, Replication: other}}
-		if got := mayRunTwice(evidence.HostLists{"N1": {At: time.Unix(1, 0), Value: vms}}); got != want {
-			t.Errorf("the other copy is the %s: may run twice = %t, want %t", other, got, want)
+	for other, want := range map[wmi.ReplicaPart]string{wmi.ReplicationReplica: "", wmi.ReplicationOriginal: "N1"} {
+		vms := []wmi.VirtualMachine{
+			{Host: "N1", State: wmi.VMRunning, Replication: wmi.ReplicationFailedOver},
+			{Host: "N1", State: wmi.VMOff, Replication: other},
 		}
+		if got := soleHost(evidence.HostLists{"N1": {At: time.Unix(1, 0), Value: vms}}); got != want {
+			t.Errorf("the other copy is the %s: alone on %q, want %q", other, got, want)
+		}
+	}
+}
+
+// listCopies delivers what each host has of the unclustered VM. A host with the zero VM is silent.
+func listCopies(st *stepper, n1, n2 wmi.VirtualMachine) Sampled {
+	st.now = st.now.Add(time.Second)
+	sample := Sampled{At: At(st.now), Cluster: "main", Part: OnlyLists, VMs: evidence.HostLists{}}
+	for host, vm := range map[string]wmi.VirtualMachine{"N1": n1, "N2": n2} {
+		list := evidence.Reading[[]wmi.VirtualMachine]{At: st.now, Took: time.Second, Failure: dial.TCPTimeout}
+		if vm.State != wmi.VMUnknown {
+			list.Failure = dial.Answered
+			list.Value = []wmi.VirtualMachine{{ID: "b", Name: "B", Host: host, State: vm.State, Replication: vm.Replication}}
+		}
+		sample.VMs[host] = list
+	}
+	st.s, _ = Step(st.s, sample)
+	return sample
+}
+
+func TestOnlyTheEndOfASecondCopyStartsTheWaitAgain(t *testing.T) {
+	t.Parallel()
+	silent := wmi.VirtualMachine{State: wmi.VMUnknown}
+	original := wmi.VirtualMachine{State: wmi.VMRunning, Replication: wmi.ReplicationOriginal}
+	stopped := wmi.VirtualMachine{State: wmi.VMOff, Replication: wmi.ReplicationOriginal}
+	replica := wmi.VirtualMachine{State: wmi.VMRunning, Replication: wmi.ReplicationFailedOver}
+	quorum := wmi.View{Nodes: []wmi.Node{{Name: "N2", State: wmi.NodeUp, DynamicWeight: 1}}}
+	st := mixedEntry(t)
+	listCopies(st, original, wmi.VirtualMachine{State: wmi.VMOff, Replication: wmi.ReplicationReplica})
+	for _, step := range []struct {
+		name   string
+		n1, n2 wmi.VirtualMachine
+		waits  bool
+	}{
+		{"the failover", silent, replica, true},
+		{"the old host stays dead", silent, replica, false},
+		{"the new host misses a list", silent, silent, false},
+		{"the original is seen to be off", stopped, replica, true},
+		{"the old host misses a list", silent, replica, false},
+		{"it answers again", stopped, replica, false},
+		{"the original is started", original, replica, false},
+		{"it is stopped", stopped, replica, true},
+	} {
+		listCopies(st, step.n1, step.n2)
+		views := map[string]evidence.Reading[wmi.View]{"N2": {At: st.now, Value: quorum}}
+		st.s, _ = Step(st.s, Sampled{At: At(st.now), Cluster: "main", Part: WithoutLists, Views: views})
+		owners := st.s.Owners(unclustered)
+		if waits := owners[len(owners)-1].Since.Equal(st.now); waits != step.waits {
+			t.Errorf("%s: the wait starts: %t, want %t", step.name, waits, step.waits)
+		}
+	}
+}
+
+func TestTheFirstStartOfAVMIsNoMove(t *testing.T) {
+	t.Parallel()
+	st := mixedEntry(t)
+	listStates(st, wmi.VMOff, wmi.VMUnknown)
+	before := st.s.Owners(unclustered)
+	listStates(st, wmi.VMRunning, wmi.VMUnknown)
+	if after := st.s.Owners(unclustered); len(after) != 1 || !slices.Equal(after, before) {
+		t.Errorf("owners %v, want %v", after, before)
 	}
 }

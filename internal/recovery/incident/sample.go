@@ -42,7 +42,7 @@ func (st *stepper) sampled(sample Sampled) {
 	cluster.Samples++
 	cluster.Info = view.Info
 	justReadEnough := cluster.Samples == minSamples
-	owners, ownersChanged := st.updateOwners(sample.Cluster, cluster.Owners, st.s.places(sample, view, entry))
+	owners, ownersChanged := st.updateOwners(sample.Cluster, cluster.Owners, st.s.places(sample, view, cluster.aloneOn))
 	cluster.Owners = owners
 	cluster.silent = st.heartbeatsLost(sample.Cluster, cluster.silent, view)
 	drainedNodes := drained(cluster.DrainedNodes, view.Nodes, st.now)
@@ -146,12 +146,15 @@ func (st *stepper) identityVerified(e IdentityVerified) {
 	if !ok || settled {
 		return
 	}
-	for instance, base := range e.Identity.Baseline {
-		vm.noteDatabases(instance, base.Databases, false, base.At)
-	}
 	id := e.Identity.VM
-	e.Identity = e.Identity.Following(vm.Identity.Binding)
+	e.Identity = e.Identity.Following(vm.Identity)
+	if e.Identity.Stranger == "" {
+		for instance, base := range e.Identity.Baseline {
+			vm.noteDatabases(instance, base.Databases, false, base.At)
+		}
+	}
 	if !replacesProof(e.Identity, vm.Identity, st.s.names[st.s.inventoried[id]]) {
+		vm.Identity.Stranger = e.Identity.Stranger
 		st.setVM(id, vm)
 		return
 	}

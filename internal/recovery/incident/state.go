@@ -103,6 +103,8 @@ type Cluster struct {
 	listLatency latency
 	// ranTwice has guard.Input.RanTwiceOn by VM.
 	ranTwice map[string][]string
+	// aloneOn has, for each VM that was seen running, the host on which it last ran alone. A second copy makes that empty.
+	aloneOn map[string]string
 }
 
 // The limits of what is kept.
@@ -226,6 +228,8 @@ func (s State) Unverified() (missing []string) {
 		switch {
 		case vm.Identity.At.IsZero():
 			missing = append(missing, id.String()+": VM not verified yet")
+		case vm.Identity.Stranger != "":
+			missing = append(missing, id.String()+": "+vm.Identity.AboutStranger())
 		case !vm.Identity.Complete():
 			missing = append(missing, id.String()+": "+vm.Identity.Problems()[0])
 		case !vm.Identity.Binding.Names.Covers(s.names[inventoried]):
