@@ -44,3 +44,24 @@ func TestTheFirstDayDoesNotLookBroken(t *testing.T) {
 		says("SQL02: the last action on this VM", "waits on purpose")
 	})
 }
+
+// TestARestartedHangIsOneEvent: the restart raises the alert about a stopped SQL Server, and stops the Agent.
+func TestARestartedHangIsOneEvent(t *testing.T) {
+	site{spec: twoGuests().Serving("SQL01", "SQLSERVERAGENT"), mode: config.Act, installed: true}.play(t, func(v *virtual) {
+		v.cause(model.SQLHang, "SQL01")
+		incidents := 0
+		for range 240 {
+			time.Sleep(time.Second)
+			o := v.overview()
+			if len(o.Causes)+len(o.Healed) > 1 || strings.Contains(o.Headline.Title, "SQLSERVERAGENT") {
+				v.t.Fatalf("%s\nopen: %+v\nended: %+v", o.Headline.Title, o.Causes, o.Healed)
+			}
+			for _, c := range o.Causes {
+				incidents = max(incidents, len(c.Affected))
+			}
+		}
+		if healed := v.overview().Healed; incidents != 2 || len(healed) != 1 {
+			v.t.Errorf("%d incidents, ended: %+v; want two incidents as one event", incidents, healed)
+		}
+	})
+}

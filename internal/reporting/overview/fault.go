@@ -56,14 +56,15 @@ func firstFault(all []fault, matches func(fault) bool) (fault, bool) {
 }
 
 // ended lists the incidents that ended in the last 24 h, the newest first. It returns at most maximum, and how many it left out.
-func ended(s *incident.State, now time.Time, maximum int) ([]Cause, int) {
+func ended(s *incident.State, actions recentActions, now time.Time, maximum int) ([]Cause, int) {
 	type end struct {
 		at time.Time
 		id string
 	}
 	var all []end
 	for i := range s.Incidents.All() {
-		if i.Closed() && !i.Latches && now.Sub(i.ClosedAt) < endedFor {
+		recent := i.Closed() && now.Sub(i.ClosedAt) < endedFor
+		if recent && !i.Latches && actions.sourceOf(&i) == nil {
 			all = append(all, end{at: i.ClosedAt, id: i.ID})
 		}
 	}
@@ -352,7 +353,7 @@ func causeOf(s *incident.State, f fault) causeKey {
 }
 
 // causes groups incidents by their cause, the most urgent first. It returns at most maximum, and how many it left out.
-func causes(s *incident.State, all []fault, now time.Time, maximum int) ([]Cause, int) {
+func causes(s *incident.State, all []fault, actions recentActions, now time.Time, maximum int) ([]Cause, int) {
 	type group struct {
 		key    causeKey
 		faults []fault
@@ -361,6 +362,12 @@ func causes(s *incident.State, all []fault, now time.Time, maximum int) ([]Cause
 	var list []*group
 	for _, f := range all {
 		key := causeOf(s, f)
+		if source := actions.sourceOf(f.Incident); source != nil {
+			if source.Closed() {
+				continue
+			}
+			key = causeOf(s, fault{Incident: source})
+		}
 		g := by[key]
 		if g == nil {
 			g = &group{key: key}

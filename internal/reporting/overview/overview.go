@@ -350,14 +350,15 @@ func View(s *incident.State, process Process, firing *Alerts, now time.Time) Ove
 func Of(s *incident.State, now time.Time) Overview {
 	o := Overview{At: now.UTC(), Pauses: pauses(s, now), Hypervigil: hypervigil(s, now)}
 	open := faults(s, now)
-	o.Causes, o.MoreCauses = causes(s, open, now, maxCauses)
+	actions := recentActionsOf(s, now)
+	o.Causes, o.MoreCauses = causes(s, open, actions, now, maxCauses)
 	if s.Unwritten != nil {
 		for n := range o.Causes {
 			o.Causes[n].NeedsOperator = true
 			o.Causes[n].Text = "Hypervigil does nothing about it, because it cannot write its ledger."
 		}
 	}
-	o.Healed, o.MoreHealed = ended(s, now, maxEnded)
+	o.Healed, o.MoreHealed = ended(s, actions, now, maxEnded)
 	c := &clusterBuilder{s: s, now: now, pauses: o.Pauses, open: byVM(open)}
 	o.Clusters = c.clusters()
 	o.VMs = c.vms

@@ -59,6 +59,9 @@ func (c *clusterBuilder) service(id evidence.VM, vm *config.VirtualMachine, name
 	ownFault, failed := firstFault(open, func(f fault) bool { return own(f) && active(f) })
 	outerFault, stoppedByOuter := firstFault(open, func(f fault) bool { return stopsService(f) && active(f) })
 	pastFault, repaired := firstFault(open, func(f fault) bool { return own(f) && f.repaired() })
+	known, _ := c.s.VMs.Get(id)
+	endedSinceReading := func(f fault) bool { return f.repaired() && known.Answers[name].Login.At.Before(f.HealthyAt) }
+	endedFault, outdated := firstFault(open, func(f fault) bool { return stopsService(f) && endedSinceReading(f) })
 	switch {
 	case failed:
 		out.State = ownFault.state
@@ -71,6 +74,10 @@ func (c *clusterBuilder) service(id evidence.VM, vm *config.VirtualMachine, name
 		if outerFault.Instance != evidence.NoInstance {
 			out.Text = "waits for SQL Server"
 		}
+	case outdated && h.State == Down:
+		out.State = Confirming
+		out.Text = "not read since the recovery"
+		out.Incident = endedFault.ID
 	case h.State == Down && c.s.StoppedCleanly(id, name):
 		out.State = Stopped
 		out.Text = Word(Stopped)
