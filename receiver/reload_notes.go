@@ -1,6 +1,7 @@
 package receiver
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 
@@ -42,13 +43,52 @@ func generatedFileNotes(old, next *config.Config) (notes []string) {
 // describeReload says what a reload with a changed configuration does.
 func (r *Receiver) describeReload(next *config.Config) reload.Result {
 	old := r.configuration()
-	known := old.Warnings()
-	warnings := slices.DeleteFunc(next.Warnings(), func(warning string) bool { return slices.Contains(known, warning) })
+	warnings := next.Warnings()
+	// A new mode can make an old warning matter: too few controls prevent every action.
+	if !policyModeChanged(old, next) && !clusterModeChanged(old, next) {
+		known := old.Warnings()
+		warnings = slices.DeleteFunc(warnings, func(warning string) bool { return slices.Contains(known, warning) })
+	}
 	warnings = append(warnings, stillObserved(old, next)...)
 	if !next.Standalone {
 		warnings = append(warnings, "only this receiver was reloaded; reload the exporter and any other receiver too")
 	}
 	return reload.Result{Changes: next.Differences(old), Notes: r.notApplied(next), Warnings: warnings}
+}
+
+// policyModeChanged reports whether a policy has another mode, even for just one rung or fault class.
+func policyModeChanged(old, next *config.Config) bool {
+	for name, policy := range next.Receiver.Policies {
+		before := old.Receiver.Policies[name]
+		if before != nil && !sameModes(before, policy) {
+			return true
+		}
+	}
+	return false
+}
+
+// clusterModeChanged reports whether a cluster or one of its VMs has another mode. A VM gets its modes from its policy.
+func clusterModeChanged(old, next *config.Config) bool {
+	for _, cluster := range next.Clusters {
+		before := old.Cluster(cluster.Name)
+		if before == nil {
+			continue
+		}
+		if before.Mode != cluster.Mode {
+			return true
+		}
+		for _, vm := range cluster.VirtualMachines {
+			earlier := before.VirtualMachine(vm.Name)
+			if earlier != nil && !sameModes(old.Policy(earlier), next.Policy(vm)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func sameModes(a, b *config.Policy) bool {
+	return a.Mode == b.Mode && maps.Equal(a.Rungs, b.Rungs) && maps.Equal(a.AtMost, b.AtMost)
 }
 
 // stillObserved warns if an edit has raised only one of the two modes that recovery needs.
