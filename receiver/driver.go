@@ -230,7 +230,7 @@ func (d *driver) take(ctx context.Context, e incident.Event) error {
 }
 
 var (
-	errStopping = errors.New("the receiver is stopping")
+	errStopping = errors.New("the program is stopping")
 	errNotTaken = errors.New("the ledger was not written in time")
 )
 
@@ -360,7 +360,7 @@ func (d *driver) store(effects []incident.Effect, e incident.Event) bool {
 		case errors.Is(err, ledger.ErrReopen), errors.Is(err, ledger.ErrInvalid), errors.Is(err, ledger.ErrClosed):
 			// Another try would not help. The next process reads the ledger and continues from there.
 			d.metrics.ledgerErrors.Inc()
-			level.Error(d.logger).Log("msg", "ledger unusable until the next start; the receiver stops", "event", fmt.Sprintf("%T", e), "err", err)
+			level.Error(d.logger).Log("msg", "ledger unusable until the next start; Hypervigil stops", "event", fmt.Sprintf("%T", e), "err", err)
 			d.fail(err)
 			return false
 		}
@@ -472,7 +472,7 @@ func (d *driver) command(e incident.Order, decidedUnder *config.Config) {
 	switch {
 	case d.ctx.Err() != nil:
 		result.Failure = "stopped"
-		result.Detail = "the receiver is stopping"
+		result.Detail = "Hypervigil is stopping"
 	case !d.valid():
 		result.Failure = "stopped"
 		result.Detail = "another receiver may lead by now"

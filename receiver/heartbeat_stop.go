@@ -109,7 +109,7 @@ func (v vitals) watchdogText() string {
 		advice = "Read its log, and look for a silence of Watchdog."
 	}
 	if v.unwritten() != nil {
-		advice = "The ledger cannot be written: check the receiver's disk first."
+		advice = "The ledger cannot be written: check Hypervigil's disk first."
 	}
 	return problem + ". Alerts may not arrive, so failed SQL Servers are not recovered automatically. " + advice
 }

@@ -247,7 +247,7 @@ func (r *Receiver) Run(ctx context.Context) error {
 	case errors.Is(err, ledger.ErrFenced):
 		return fmt.Errorf("another receiver has taken over the ledger %s; stop that one, or leave this one stopped: %w", path, ledger.ErrFenced)
 	default:
-		return fmt.Errorf("ledger %s is unusable until the receiver restarts; systemd, or the recovery actions of the Windows service, "+
+		return fmt.Errorf("ledger %s is unusable until Hypervigil restarts; systemd, or the recovery actions of the Windows service, "+
 			"restart it: %w", path, err)
 	}
 }

@@ -118,7 +118,7 @@ type checker struct {
 // operator checks that a cluster names a credential for a role.
 func (c *checker) operator(cl *Cluster, role, credential string) {
 	if credential == "" {
-		c.errs = append(c.errs, fmt.Errorf("%s: %s is missing; the receiver needs it", cl.title(), role))
+		c.errs = append(c.errs, fmt.Errorf("%s: %s is missing; Hypervigil needs it", cl.title(), role))
 	}
 }
 

@@ -81,7 +81,7 @@ func (v *validator) heartbeat(h Heartbeat) {
 	hasHeartbeat := h.URLFile != "" || h.URLEnv != ""
 	hasAlarm := h.AlarmURLFile != "" || h.AlarmURLEnv != ""
 	if hasAlarm && !hasHeartbeat {
-		v.check(path, "sets an alarm URL but no heartbeat; add url_file or url_env, because a dead receiver cannot call the alarm URL")
+		v.check(path, "sets an alarm URL but no heartbeat; add url_file or url_env, because a dead Hypervigil cannot call the alarm URL")
 	}
 }
 
@@ -104,6 +104,6 @@ func (c *checker) heartbeat() {
 	}
 	if !alarm.IsEmpty() && alarm.Reveal() == beat.Reveal() {
 		c.errs = append(c.errs, errors.New("receiver.heartbeat: the alarm URL is the same as the heartbeat URL, "+
-			"which reports that the receiver works; use the URL with which the service reports a failure, such as …/fail"))
+			"which reports that Hypervigil works; use the URL with which the service reports a failure, such as …/fail"))
 	}
 }

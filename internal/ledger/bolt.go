@@ -87,7 +87,7 @@ func CheckPath(path string) error {
 	dir := filepath.Dir(path)
 	switch info, err := os.Stat(dir); {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("directory %s does not exist; create it, owned by the receiver's user", dir)
+		return fmt.Errorf("directory %s does not exist; create it, owned by Hypervigil's user", dir)
 	case err != nil:
 		return err
 	case !info.IsDir():
@@ -114,9 +114,9 @@ func (b *Bolt) open(lockTimeout time.Duration) error {
 	b.db, err = bolt.Open(b.path, 0o600, options)
 	switch {
 	case errors.Is(err, bolterrors.ErrTimeout):
-		return fmt.Errorf("%w after %s, probably by another receiver; stop that one, or use another path", ErrLocked, lockTimeout)
+		return fmt.Errorf("%w after %s, probably by another Hypervigil; stop that one, or use another path", ErrLocked, lockTimeout)
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("%w; the receiver's user needs write access to the file and its directory", err)
+		return fmt.Errorf("%w; Hypervigil's user needs write access to the file and its directory", err)
 	case err != nil:
 		return err
 	}
@@ -295,7 +295,7 @@ func (b *Bolt) begin(ctx context.Context, writable bool) (*bolt.Tx, error) {
 	case errors.Is(err, bolterrors.ErrDatabaseNotOpen):
 		return nil, fmt.Errorf("%w: %s", ErrClosed, b.path)
 	case errors.Is(err, bolterrors.ErrInvalidMapping): // the file grew, and there was not enough memory to map it again
-		return nil, fmt.Errorf("%w: use ledger %s: %w; make sure that the machine has free memory, then restart the receiver",
+		return nil, fmt.Errorf("%w: use ledger %s: %w; make sure that the machine has free memory, then restart Hypervigil",
 			ErrReopen, b.path, err)
 	case err != nil:
 		return nil, fmt.Errorf("use ledger %s: %w", b.path, err)
@@ -303,7 +303,7 @@ func (b *Bolt) begin(ctx context.Context, writable bool) (*bolt.Tx, error) {
 	if cause := b.broken.Load(); cause != nil {
 		_ = tx.Rollback()
 		return nil, fmt.Errorf("%w: use ledger %s: an earlier commit may be lost, so that nothing is read or written any more (%w); "+
-			"check the disk, then restart the receiver", ErrReopen, b.path, *cause)
+			"check the disk, then restart Hypervigil", ErrReopen, b.path, *cause)
 	}
 	return tx, nil
 }

@@ -84,7 +84,7 @@ func TestBoltStopsAfterACommitOfUnknownOutcome(t *testing.T) {
 		"List":   b.List(t.Context(), "", func(string, []byte) error { return nil }),
 	} {
 		_, unknown := errors.AsType[*UnknownError](err)
-		if unknown || !errors.Is(err, ErrReopen) || !errors.Is(err, errDisk) || !strings.Contains(err.Error(), "restart the receiver") {
+		if unknown || !errors.Is(err, ErrReopen) || !errors.Is(err, errDisk) || !strings.Contains(err.Error(), "restart Hypervigil") {
 			t.Errorf("next %s() = %v, want an error that names %v and says what to do", name, err, errDisk)
 		}
 	}

@@ -46,7 +46,7 @@ func TestBoltRefusesASecondReceiver(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "ledger.db")
 	first := openBolt(t, path)
 	_, err := ledger.OpenBolt(path, ledger.Options{LockTimeout: 10 * time.Millisecond})
-	wantError(t, err, path, "probably by another receiver")
+	wantError(t, err, path, "probably by another Hypervigil")
 	if err := first.Close(); err != nil {
 		t.Fatal(err)
 	}

@@ -286,7 +286,7 @@ func delayFailure(ctx context.Context, t time.Time, failure error) error {
 // Reload reads the configuration again, all or nothing. The receiver does that for all parts, so that its metric shows every failure.
 func (p *Program) Reload() error {
 	if p.receiver == nil {
-		return fmt.Errorf("the receiver needs a restart: %w", p.receiverErr)
+		return fmt.Errorf("recovery needs a restart of Hypervigil: %w", p.receiverErr)
 	}
 	return p.receiver.Reload()
 }

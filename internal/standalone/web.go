@@ -75,7 +75,7 @@ func (p *Program) innerHandler() http.Handler {
 // console returns the receiver's web handler. Without a receiver, the handler refuses every request with the reason.
 func (p *Program) console() http.Handler {
 	if p.receiver == nil {
-		return refusal(http.StatusServiceUnavailable, "the receiver has not started, so nothing is recovered: "+p.receiverErr.Error())
+		return refusal(http.StatusServiceUnavailable, "recovery has not started, so nothing is recovered: "+p.receiverErr.Error())
 	}
 	return p.receiver.Web()
 }

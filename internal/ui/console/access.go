@@ -44,7 +44,7 @@ func (c *console) authorizeRelease(r *http.Request, request string) (string, *pr
 	}
 	_, p := c.requireApprover(r, request)
 	if p != nil {
-		p.text += ". Without it, this works only on the receiver's own machine"
+		p.text += ". Without it, this works only on Hypervigil's own machine"
 	}
 	return "", p
 }

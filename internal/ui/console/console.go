@@ -192,7 +192,7 @@ func (c *console) addAPI(mux *http.ServeMux) {
 func (c *console) requireOwnHost(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !onlyReads(r) && !IsGated(r) && !c.isOwnHost(r.Host) {
-			refuse(w, http.StatusMisdirectedRequest, "%q is not a name of this receiver; use its IP address, or start it with --web.external-url",
+			refuse(w, http.StatusMisdirectedRequest, "%q is not a name of this console; use its IP address, or set --web.external-url",
 				r.Host)
 			return
 		}

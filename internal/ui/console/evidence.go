@@ -24,7 +24,7 @@ func (c *console) evidence(w http.ResponseWriter, r *http.Request) {
 	})
 	if err != nil {
 		level.Error(c.Logger).Log("msg", "diagnostics not read", "incident", id, "err", err)
-		refuse(w, http.StatusInternalServerError, "cannot read the ledger; see the receiver's log")
+		refuse(w, http.StatusInternalServerError, "cannot read the ledger; see Hypervigil's log")
 		return
 	}
 	answerList(w, "evidence", bundles)

@@ -326,7 +326,7 @@ func (c *console) render(w http.ResponseWriter, code int, name string, data any)
 	var b strings.Builder
 	if err := pages.ExecuteTemplate(&b, name, data); err != nil {
 		level.Error(c.Logger).Log("msg", "page not rendered", "page", name, "err", err)
-		http.Error(w, "cannot show the page; see the receiver's log", http.StatusInternalServerError)
+		http.Error(w, "cannot show the page; see Hypervigil's log", http.StatusInternalServerError)
 		return
 	}
 	page := b.String()

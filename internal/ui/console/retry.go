@@ -48,7 +48,7 @@ func (c *console) retry(ctx context.Context, name, by string) *problem {
 		return problemf(http.StatusBadRequest, "credential %q is not in hypervigil.yml; use one of %s", display.Cut(name, maxName),
 			strings.Join(slices.Sorted(maps.Keys(known)), ", "))
 	case n < 0:
-		return problemf(http.StatusConflict, "the receiver does not hold credential %s back, so there is nothing to try again", name)
+		return problemf(http.StatusConflict, "Hypervigil does not hold credential %s back, so there is nothing to try again", name)
 	case !all[n].NextTry.After(time.Now()):
 		return problemf(http.StatusConflict, "a try with credential %s is about to begin", name)
 	case !all[n].RetryFrom.IsZero():

@@ -73,7 +73,7 @@ func checkRedirect(r *http.Request, via []*http.Request) error {
 	tooMany := len(via) == maxRedirects
 	exposesToken := changesHost || leavesHTTPS
 	if exposesToken || changesMethod || tooMany {
-		return fmt.Errorf("redirected to %s://%s; if that is Hypervigil's receiver, set its URL to this", r.URL.Scheme, r.URL.Host)
+		return fmt.Errorf("redirected to %s://%s; if that is Hypervigil, set its URL to this", r.URL.Scheme, r.URL.Host)
 	}
 	return nil
 }
@@ -100,10 +100,10 @@ func (a *api) unreached(err error) error {
 		if op.Addr != nil && op.Addr.String() == a.base.Host {
 			err = op.Err
 		}
-		return fmt.Errorf("connect to Hypervigil's receiver at %s: %w; set its URL with --receiver.url, HYPERVIGIL_RECEIVER_URL or "+
+		return fmt.Errorf("connect to Hypervigil at %s: %w; set its URL with --receiver.url, HYPERVIGIL_RECEIVER_URL or "+
 			"url in the connection file. If it should run on this machine, run: %s", a.base.Host, err, statusCommand)
 	}
-	return fmt.Errorf("ask Hypervigil's receiver at %s: %w", a.base.Host, err)
+	return fmt.Errorf("ask Hypervigil at %s: %w", a.base.Host, err)
 }
 
 // withQuery returns a copy of the client that adds a query parameter to each request.
@@ -151,13 +151,13 @@ func (a *api) send(ctx context.Context, method string, address *url.URL, content
 	a.hasApprovers.Store(resp.Header.Get(installation.ApproversHeader) != "")
 	out, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
 	if err != nil {
-		return nil, fmt.Errorf("read the receiver's response: %w", err)
+		return nil, fmt.Errorf("read Hypervigil's response: %w", err)
 	}
 	if len(out) > maxAnswer {
-		return nil, fmt.Errorf("the receiver's response is larger than %d MiB", maxAnswer>>20)
+		return nil, fmt.Errorf("the response of Hypervigil is larger than %d MiB", maxAnswer>>20)
 	}
 	if resp.StatusCode/100 != 2 {
-		return nil, &refusal{code: resp.StatusCode, body: out, text: fmt.Sprintf("the receiver answered %s: %s", resp.Status, complaint(out))}
+		return nil, &refusal{code: resp.StatusCode, body: out, text: fmt.Sprintf("Hypervigil answered %s: %s", resp.Status, complaint(out))}
 	}
 	return out, nil
 }
@@ -172,7 +172,7 @@ func complaint(body []byte) string {
 		return display.Line(reported.Error)
 	}
 	if strings.TrimSpace(string(body)) == "404 page not found" { // Go's answer to an unknown path
-		return "it does not know this request; check its URL, or update the receiver"
+		return "it does not know this request; check its URL, or update Hypervigil"
 	}
 	const maxLength = 200
 	oneLine := strings.Join(strings.Fields(string(body)), " ")
@@ -224,7 +224,7 @@ func (a *api) get(ctx context.Context, into any, path ...string) (raw []byte, er
 		return nil, err
 	}
 	if err := json.Unmarshal(raw, into); err != nil {
-		return nil, fmt.Errorf("read the response of %s: %w; check that this is the URL of the receiver's web listener", a.base.Redacted(), err)
+		return nil, fmt.Errorf("read the response of %s: %w; check that this is the URL of Hypervigil's console", a.base.Redacted(), err)
 	}
 	return raw, nil
 }

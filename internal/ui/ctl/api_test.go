@@ -71,8 +71,8 @@ func TestAnOlderReceiver(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
 	for command, want := range map[string]string{
-		"pauses": "the receiver answered 404 Not Found: it does not know this request; check its URL, or update the receiver",
-		"status": strings.TrimPrefix(server.URL, "http://") + " has no overview. If this is not the port of the receiver's console",
+		"pauses": "Hypervigil answered 404 Not Found: it does not know this request; check its URL, or update Hypervigil",
+		"status": strings.TrimPrefix(server.URL, "http://") + " has no overview. If this is not the port of Hypervigil's console",
 	} {
 		var reported strings.Builder
 		if code := ctl.Run(t.Context(), []string{command, "--receiver.url", server.URL}, io.Discard, &reported); code != 1 || !strings.Contains(reported.String(), want) {
@@ -89,7 +89,7 @@ func TestAReceiverThatHangsUp(t *testing.T) {
 	host := strings.TrimPrefix(server.URL, "http://")
 	var reported strings.Builder
 	ctl.Run(t.Context(), []string{"pauses", "--receiver.url", "http://me:secret@" + host}, io.Discard, &reported)
-	if !strings.Contains(reported.String(), "ask Hypervigil's receiver at "+host+": ") || strings.Contains(reported.String(), "secret") {
+	if !strings.Contains(reported.String(), "ask Hypervigil at "+host+": ") || strings.Contains(reported.String(), "secret") {
 		t.Errorf("%q, want an error that names %s", reported.String(), host)
 	}
 }

@@ -90,12 +90,12 @@ func (a *api) openAuditLog(ctx context.Context) (body io.ReadCloser, head string
 	if resp.StatusCode != http.StatusOK {
 		defer resp.Body.Close()
 		out, _ := io.ReadAll(io.LimitReader(resp.Body, maxAnswer)) // the status is reported anyway
-		return nil, "", fmt.Errorf("the receiver answered %s: %s", resp.Status, complaint(out))
+		return nil, "", fmt.Errorf("ask Hypervigil: %s: %s", resp.Status, complaint(out))
 	}
 	_, head, ok := strings.Cut(resp.Header.Get(auditHeader), " ")
 	if !ok {
 		resp.Body.Close()
-		return nil, "", fmt.Errorf("the response of %s has no header %s; check that this is the URL of the receiver's web listener",
+		return nil, "", fmt.Errorf("the response of %s has no header %s; check that this is the URL of Hypervigil's console",
 			a.base.Redacted(), auditHeader)
 	}
 	return resp.Body, head, nil
@@ -110,7 +110,7 @@ func (a *api) exportAuditLog(ctx context.Context, w, status io.Writer) error {
 	defer body.Close()
 	report, err := audit.Verify(io.TeeReader(body, w), audit.Expect{Head: head})
 	if err != nil {
-		return fmt.Errorf("verify the receiver's audit log: %w", err)
+		return fmt.Errorf("verify Hypervigil's audit log: %w", err)
 	}
 	_, err = fmt.Fprintf(status, "exported entries %d to %d; hash of the last entry: %s\n", report.First, report.Last, report.Head)
 	return err
@@ -151,18 +151,18 @@ func (a *api) compareAuditLog(ctx context.Context, file audit.Report, w io.Write
 	}})
 	switch {
 	case err != nil:
-		return fmt.Errorf("verify the receiver's audit log: %w", err)
+		return fmt.Errorf("verify Hypervigil's audit log: %w", err)
 	case live.Last < file.Last:
-		return fmt.Errorf("the receiver's audit log ends at entry %d, but the file at entry %d: the receiver has lost entries",
+		return fmt.Errorf("the live audit log ends at entry %d, but the file at entry %d: Hypervigil has lost entries",
 			live.Last, file.Last)
 	case live.First > file.Last:
-		return fmt.Errorf("the receiver's audit log begins at entry %d, after the last entry of the file (%d): there is nothing to compare",
+		return fmt.Errorf("the live audit log begins at entry %d, after the last entry of the file (%d): there is nothing to compare",
 			live.First, file.Last)
 	case liveHash != file.Head:
-		return fmt.Errorf("entry %d has hash %s in the file and %s in the receiver: one of them was changed", file.Last, file.Head, liveHash)
+		return fmt.Errorf("entry %d has hash %s in the file and %s in Hypervigil: one of them was changed", file.Last, file.Head, liveHash)
 	}
 	if live.Last == file.Last {
-		return say(w, "the receiver has the same entries")
+		return say(w, "Hypervigil has the same entries")
 	}
-	return say(w, "the receiver has the same entries, and %d newer ones", live.Last-file.Last)
+	return say(w, "Hypervigil has the same entries, and %d newer ones", live.Last-file.Last)
 }

@@ -384,7 +384,7 @@ func (a *api) readinessOf(ctx context.Context, name string) (*readiness, error) 
 	for _, raw := range answer.VMs {
 		var r readiness
 		if err := errors.Join(json.Unmarshal(raw, &r), json.Unmarshal(raw, &r.raw)); err != nil {
-			return nil, fmt.Errorf("read the receiver's response: %w", err)
+			return nil, fmt.Errorf("read Hypervigil's response: %w", err)
 		}
 		if hasName(r.VM, name) { // an older receiver ignores the parameter and lists all VMs
 			found = append(found, r)

@@ -74,7 +74,7 @@ func (a *api) postDecision(ctx context.Context, w io.Writer, i incidentView, dec
 		Summary string `json:"summary"`
 	}
 	if err := json.Unmarshal(raw, &answer); err != nil {
-		return fmt.Errorf("read the receiver's response: %w", err)
+		return fmt.Errorf("read Hypervigil's response: %w", err)
 	}
 	return say(w, "%s", answer.Summary)
 }

@@ -114,7 +114,7 @@ func (a *api) changeMaintenance(ctx context.Context, method string, body any, pa
 		return m, nil, err
 	}
 	if err := json.Unmarshal(raw, &m); err != nil {
-		return m, nil, fmt.Errorf("read the receiver's response: %w", err)
+		return m, nil, fmt.Errorf("read Hypervigil's response: %w", err)
 	}
 	return m, raw, nil
 }
@@ -188,7 +188,7 @@ func (a *api) awaitOutcome(ctx context.Context, w io.Writer, id string) error {
 		}
 		n := slices.IndexFunc(list.Ended, func(m overview.Maintenance) bool { return m.ID == id })
 		if n < 0 {
-			return fmt.Errorf("the receiver no longer lists maintenance %s as ended", id)
+			return fmt.Errorf("maintenance %s is no longer listed as ended", id)
 		}
 		if m := list.Ended[n]; m.Outcome != nil {
 			if err := sayOutcome(w, m); err != nil {

@@ -147,7 +147,7 @@ func (a *api) pause(ctx context.Context, w io.Writer, request newPause, asJSON b
 	}
 	var p pause
 	if err := json.Unmarshal(raw, &p); err != nil {
-		return fmt.Errorf("read the receiver's response: %w", err)
+		return fmt.Errorf("read Hypervigil's response: %w", err)
 	}
 	return say(w, "Recovery is paused until %s: %s.\nTo end the pause early, run: %s resume %s",
 		display.Clock(p.Expires, time.Now()), p.scope(), program, display.Shell(p.ID))

@@ -86,9 +86,9 @@ func (a *api) replay(ctx context.Context, w io.Writer, since time.Time, cfg *con
 	if resp.StatusCode != http.StatusOK {
 		out, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
 		if err != nil {
-			return fmt.Errorf("read the receiver's response: %w", err)
+			return fmt.Errorf("read Hypervigil's response: %w", err)
 		}
-		return fmt.Errorf("the receiver answered %s: %s", resp.Status, complaint(out))
+		return fmt.Errorf("ask Hypervigil: %s: %s", resp.Status, complaint(out))
 	}
 	report, err := replay.Run(recordedLines(resp.Body), replay.Options{Config: cfg, Since: since})
 	if err != nil {

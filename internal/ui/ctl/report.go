@@ -91,7 +91,7 @@ func (a *api) report(ctx context.Context, kind string, query url.Values) ([]byte
 	}
 	var r report.Report
 	if err := json.Unmarshal(body, &r); err != nil {
-		return nil, fmt.Errorf("read the response of %s: %w; check that this is the URL of the receiver's web listener", a.base.Redacted(), err)
+		return nil, fmt.Errorf("read the response of %s: %w; check that this is the URL of Hypervigil's console", a.base.Redacted(), err)
 	}
 	for n, row := range r.Availability {
 		r.Availability[n].Title = cmp.Or(row.Title, row.Label) // an earlier release sends no title

@@ -67,7 +67,7 @@ func (a *api) allowAgain(ctx context.Context, w io.Writer, i incidentView, by st
 func (a *api) sendAck(ctx context.Context, i incidentView, body map[string]any) error {
 	_, err := a.request(ctx, http.MethodPost, body, "incidents", i.ID, "ack")
 	if err != nil && strings.Contains(err.Error(), `unknown field "`) { // an older receiver reports this only as text
-		return fmt.Errorf("%w; update the receiver, or acknowledge the incident in its console", err)
+		return fmt.Errorf("%w; update Hypervigil, or acknowledge the incident in its console", err)
 	}
 	return err
 }
@@ -100,7 +100,7 @@ func (a *api) approve(ctx context.Context, w io.Writer, id, plan string) error {
 		By string `json:"by"`
 	}
 	if err := json.Unmarshal(raw, &approval); err != nil {
-		return fmt.Errorf("read the receiver's response: %w", err)
+		return fmt.Errorf("read Hypervigil's response: %w", err)
 	}
 	return say(w, "Approved by %s. Hypervigil now repeats all safety checks for %s and then acts.\nTo follow it, run: %s incidents %s",
 		approval.By, overview.Scope(&i.Incident), program, display.Shell(i.short()))

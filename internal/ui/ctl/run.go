@@ -131,7 +131,7 @@ func (a *api) run(ctx context.Context, in io.Reader, out io.Writer, f runFlags) 
 		Incident string `json:"incident"`
 	}
 	if err := json.Unmarshal(raw, &started); err != nil {
-		return fmt.Errorf("read the receiver's response: %w", err)
+		return fmt.Errorf("read Hypervigil's response: %w", err)
 	}
 	if f.noWait {
 		return say(out, "Requested. To follow it, run: %s incidents %s", program, display.Shell(started.Incident))

@@ -116,7 +116,7 @@ func (a *api) silence(ctx context.Context, w io.Writer, request newSilence) erro
 		Firing *int `json:"firing"`
 	}
 	if err := json.Unmarshal(raw, &s); err != nil {
-		return fmt.Errorf("read the receiver's response: %w", err)
+		return fmt.Errorf("read Hypervigil's response: %w", err)
 	}
 	return say(w, "Silenced until %s: %s. These alerts notify nobody and start no recovery.%s\nTo end the silence early, run: %s unsilence %s",
 		display.Clock(s.Expires, time.Now()), s.Scope(), firingNote(s.Firing), program, display.Shell(s.ID))

@@ -38,8 +38,8 @@ func (l *commandLine) addStatus(ctx context.Context) {
 		raw, err := a.get(ctx, &o, "overview")
 		switch {
 		case isNotFound(err):
-			return fmt.Errorf("%s has no overview. If this is not the port of the receiver's console (default: 9878), correct the URL. "+
-				"If the receiver is older than this program, use %s incidents", a.base.Host, program)
+			return fmt.Errorf("%s has no overview. If this is not the port of Hypervigil's console (default: 9878), correct the URL. "+
+				"If Hypervigil is older than this program, use %s incidents", a.base.Host, program)
 		case err != nil:
 			return err
 		case l.format.json:

@@ -58,7 +58,7 @@ func TestWatchWritesChanges(t *testing.T) {
 	}
 	want := []string{
 		"080000.000  hv-cl1/SQL01: checking.",
-		"no answer: the receiver answered 503 Service Unavailable: no reason given",
+		"no answer: Hypervigil answered 503 Service Unavailable: no reason given",
 		"080000.000  hv-cl1/SQL01: healed. Recovered by the cluster.",
 	}
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {

@@ -53,7 +53,7 @@ receiver:
   # Change these URLs if Alertmanager and Prometheus run on another server.
   alertmanagers: ["http://127.0.0.1:9093"]
   prometheus: http://127.0.0.1:9090   # preflight checks its rules and scrape jobs
-  # Outside of the cluster: the receiver sends no command while it cannot reach them.
+  # Outside of the cluster: Hypervigil sends no command while it cannot reach them.
   controls: ['tcp://10.0.0.1:53', 'tcp://10.0.0.2:53']
   policies:
     standard: {mode: observe}

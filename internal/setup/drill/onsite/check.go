@@ -82,7 +82,7 @@ func (f facts) allowed() result {
 
 func (f facts) receiver() result {
 	return result{
-		name: "receiver", passDetail: "reachable and ready", err: f.notReady, unblock: "start the receiver, and wait until /-/ready answers 200",
+		name: "receiver", passDetail: "reachable and ready", err: f.notReady, unblock: "start Hypervigil, and wait until /-/ready answers 200",
 	}
 }
 
@@ -135,7 +135,7 @@ func (f facts) actions(now time.Time) (text string, ready bool) {
 	n := slices.IndexFunc(f.readiness, func(r drill.VMReadiness) bool { return r.VM == f.subject.VM })
 	switch {
 	case n < 0:
-		return "the receiver does not know the VM", false
+		return "Hypervigil does not know the VM", false
 	case now.Sub(f.readiness[n].At) > maxReadinessAge:
 		return "not checked within " + display.Duration(maxReadinessAge), false
 	}

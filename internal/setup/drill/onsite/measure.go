@@ -48,7 +48,7 @@ func (s *scene) measure(ctx context.Context, faultAt time.Time) measured {
 	m.pingLost, err = s.pings.result(s.stopped)
 	noteIfFailed("ping is not measured", err)
 	m.incidents, err = s.Endpoints.Incidents(ctx)
-	noteIfFailed("the receiver's incidents", err)
+	noteIfFailed("Hypervigil's incidents", err)
 	ownerQuery := fmt.Sprintf("wsfc_group_owner_info{cluster=%q,vm=%q}", s.Cluster, s.VM)
 	m.owners, err = s.Endpoints.Range(ctx, ownerQuery, time.Since(faultAt)+ownersBefore)
 	noteIfFailed("the owners of the group", err)

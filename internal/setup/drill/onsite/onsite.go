@@ -127,7 +127,7 @@ func (o *Options) complete() error {
 	case o.Config == nil, o.Logger == nil, o.In == nil, o.Out == nil:
 		return errors.New("drill: Config, Logger, In and Out are needed")
 	case o.Endpoints.Receiver == "" || o.Endpoints.Prometheus == "":
-		return errors.New("drill: the URLs of the receiver and Prometheus are required")
+		return errors.New("drill: the URLs of Hypervigil and Prometheus are required")
 	case o.Endpoints.LabControl != "":
 		return errors.New("drill: use hypervigil-lab drill for the lab")
 	}
