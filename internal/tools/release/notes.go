@@ -52,5 +52,5 @@ func newest(version, changelog string) string {
 		}
 	}
 	_, text, _ := strings.Cut(section, "\n")
-	return "## What is new\n\n" + strings.TrimSpace(text)
+	return "## Changes\n\n" + strings.TrimSpace(text)
 }
