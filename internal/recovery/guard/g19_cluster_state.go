@@ -20,7 +20,7 @@ func clusterStateGuard() Guard {
 		ID: "G19", Name: "cluster state", Check: withSnapshot(machineState),
 		Needs: (*Input).clusterStateNeeds,
 		Hint:  "look at Get-ClusterNode and Get-ClusterGroup; Hypervigil continues when the cluster is stable",
-		Means: map[string]Meaning{reasonNoTarget: NoOtherNode},
+		Means: map[string]Meaning{reasonNoTarget: NoOtherNode, "runs_twice": RunsTwice},
 		Problems: map[string]string{
 			reasonNoTarget: noTargetProblem,
 			"update_run":   "The cluster is under maintenance.",

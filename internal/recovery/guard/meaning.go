@@ -47,6 +47,7 @@ const (
 	Maintained    // the VM is in maintenance
 	OnlyMode      // the action would start in mode act
 	OwnMachine    // the action would stop Hypervigil itself
+	RunsTwice     // a second copy of the VM runs, or soon will
 )
 
 // byID has all guards, with the final check and what only a readiness check asks.

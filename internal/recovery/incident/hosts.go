@@ -72,6 +72,9 @@ func (st *stepper) withLists(sample Sampled, cluster Cluster, entry *config.Clus
 		hosts := st.s.hiddenCopies(sample.VMs, id)
 		copies := st.s.copiesIn(sample.VMs, id)
 		running := copies.Running()
+		if st.hasOpen(id, (*Incident).seesSecondCopy) {
+			aloneOn[vm.Name] = ""
+		}
 		if len(running) == 1 {
 			aloneOn[vm.Name] = cmp.Or(soleHost(copies), aloneOn[vm.Name])
 		}
@@ -86,6 +89,9 @@ func (st *stepper) withLists(sample Sampled, cluster Cluster, entry *config.Clus
 	}
 	return cluster
 }
+
+// seesSecondCopy reports whether an incident waits for the end of a second copy. A guest can reveal one that no host lists.
+func (i *Incident) seesSecondCopy() bool { return guard.Any(i.Verdicts, guard.RunsTwice) }
 
 // hiddenCopies lists the silent hosts among those on which a VM ran twice.
 func (s *State) hiddenCopies(lists evidence.HostLists, id evidence.VM) []string {

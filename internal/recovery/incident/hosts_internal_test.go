@@ -164,3 +164,22 @@ func TestTheFirstStartOfAVMIsNoMove(t *testing.T) {
 		t.Errorf("owners %v, want %v", after, before)
 	}
 }
+
+func TestACopyThatOnlyTheGuestRevealsStartsTheWaitAgain(t *testing.T) {
+	t.Parallel()
+	stopped := wmi.VirtualMachine{State: wmi.VMOff, Replication: wmi.ReplicationOriginal}
+	replica := wmi.VirtualMachine{State: wmi.VMRunning, Replication: wmi.ReplicationFailedOver}
+	st := mixedEntry(t)
+	listCopies(st, stopped, replica)
+	i := Incident{ID: "a", Subject: evidence.Subject{VM: unclustered, Instance: "MSSQLSERVER", Fault: evidence.Service}, Phase: Waiting}
+	i.Next = st.now.Add(time.Hour)
+	i.Verdicts = []guard.Verdict{{Guard: "G19", Outcome: guard.Hold, Reason: "runs_twice"}}
+	st.s.Incidents = st.s.Incidents.With(i)
+	listCopies(st, wmi.VirtualMachine{State: wmi.VMUnknown}, replica)
+	listCopies(st, stopped, replica)
+	alone := st.now
+	listCopies(st, stopped, replica)
+	if since := st.s.Owners(unclustered)[0].Since; !since.Equal(alone) {
+		t.Errorf("the wait starts at %s, want %s", since, alone)
+	}
+}
