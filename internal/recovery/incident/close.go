@@ -100,7 +100,7 @@ func (st *stepper) endedByOtherIncident(i *Incident) (healer Healer, summary str
 	if i.begun() {
 		return ByUnknown, "", false
 	}
-	if other, ok := st.relatedIncident(i, (*Incident).interruptedBy); ok && other.ByHand == nil {
+	if other, ok := st.relatedIncident(i, (*Incident).InterruptedBy); ok && other.ByHand == nil {
 		summary = "No fault of its own: SQL Server was down while Hypervigil restarted it for another incident (" + other.ID + ")"
 		return ByHypervigil, summary, true
 	}
@@ -136,9 +136,9 @@ func (i *Incident) helpedBy(other *Incident) bool {
 	})
 }
 
-// interruptedBy reports whether the alert of i began shortly after the other incident had ended SQL Server's process or its guest, and
+// InterruptedBy reports whether the alert of i began shortly after the other incident had ended SQL Server's process or its guest, and
 // before SQL Server was healthy again.
-func (i *Incident) interruptedBy(other *Incident) bool {
+func (i *Incident) InterruptedBy(other *Incident) bool {
 	serverDown := i.class().Server == guard.ServerEnded && !i.Fault.OfService()
 	if !serverDown {
 		return false

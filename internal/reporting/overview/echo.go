@@ -1,8 +1,6 @@
 package overview
 
 import (
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
@@ -31,28 +29,19 @@ func recentActionsOf(s *incident.State, now time.Time) recentActions {
 // sourceOf returns the incident of which another one is the echo; nil if there is none. A fault that lasts is no echo.
 func (actions recentActions) sourceOf(i *incident.Incident) *incident.Incident {
 	over := i.Closed() || healthyButWatched(i)
-	if !over || i.HealthyAt.IsZero() || acted(i) {
+	endSeen := !i.HealthyAt.IsZero() && !i.EndUnknown
+	if !over || !endSeen || acted(i) {
 		return nil
 	}
 	for _, source := range actions[i.VM] {
-		if tookDown(source, i) && endedWith(source, i) {
+		if i.InterruptedBy(source) && endedWith(source, i) {
 			return source
 		}
 	}
 	return nil
 }
 
-// tookDown reports whether a command had gone to the subject of an incident, or to its whole VM, when that opened.
-func tookDown(source, i *incident.Incident) bool {
-	covers := source.Instance == evidence.NoInstance || strings.EqualFold(source.Instance, i.Instance)
-	sentBefore := func(c incident.CommandRecord) bool { return !c.Issued.IsZero() && c.Issued.Before(i.OpenedAt) }
-	return covers && slices.ContainsFunc(source.Commands, sentBefore)
-}
-
 // endedWith reports whether the fault of an incident did not outlast the action.
 func endedWith(source, i *incident.Incident) bool {
-	if source.HealthyAt.IsZero() {
-		return !source.Closed()
-	}
-	return i.HealthyAt.Sub(source.HealthyAt) <= echoLag
+	return source.HealthyAt.IsZero() || i.HealthyAt.Sub(source.HealthyAt) <= echoLag
 }

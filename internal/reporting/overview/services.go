@@ -74,7 +74,7 @@ func (c *clusterBuilder) service(id evidence.VM, vm *config.VirtualMachine, name
 		if outerFault.Instance != evidence.NoInstance {
 			out.Text = "waits for SQL Server"
 		}
-	case outdated && h.State == Down:
+	case outdated && h.State == Down && hostFailure(c.s, id, c.now).State != Down:
 		out.State = Confirming
 		out.Text = "not read since the recovery"
 		out.Incident = endedFault.ID
