@@ -90,20 +90,24 @@ func withAbsolutePaths(file string, text []byte) ([]byte, error) {
 	p := newPage(text, &doc)
 	for _, value := range relativePaths(&doc) {
 		full := filepath.Join(folder, value.Value)
-		quoted := value.Style != 0
-		if !quoted {
-			full = scalar(full)
-		}
-		needsEscapes := quoted && strings.ContainsAny(folder, `'"\`)
-		replaced := false
-		if !needsEscapes {
-			replaced = p.replace(value, value.Value, full)
-		}
-		if !replaced {
+		if !p.replace(value, value.Value, escapeFor(value.Style, full)) {
 			err = fmt.Errorf("%s:%d: write the path %s as an absolute one", file, value.Line, value.Value)
 		}
 	}
 	return p.bytes(), err
+}
+
+// escapeFor returns text as it must be written in a YAML value of this style, whose quotes stay in place.
+func escapeFor(style yaml.Style, text string) string {
+	switch {
+	case style&yaml.SingleQuotedStyle != 0:
+		return strings.ReplaceAll(text, "'", "''")
+	case style&yaml.DoubleQuotedStyle != 0:
+		return strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(text)
+	case style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0:
+		return text
+	}
+	return scalar(text)
 }
 
 // relativePaths finds the values of all fields such as password_file that are relative paths.

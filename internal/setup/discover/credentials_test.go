@@ -11,12 +11,13 @@ import (
 // TestCredentialsKeepTheirFiles: a relative path counts from the folder of the credentials, whatever characters that folder has.
 func TestCredentialsKeepTheirFiles(t *testing.T) {
 	t.Parallel()
-	folder := filepath.Join(t.TempDir(), "a #1")
-	if err := os.Mkdir(folder, 0o700); err != nil {
+	folder := filepath.Join(t.TempDir(), `a #1\DBA's`)
+	if err := os.MkdirAll(folder, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	file := filepath.Join(folder, "credentials.yml")
-	text := "credentials:\n  reader: {username: r, password_file: r.pass}\n  sql: {username: s, password_file: 'sub/s.pass'}\n...\n"
+	text := "credentials:\n  reader: {username: r, password_file: r.pass}\n  sql: {username: s, password_file: 'sub/s.pass'}\n" +
+		"  operator: {username: o, password_file: \"o.pass\"}\n...\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +36,7 @@ func TestCredentialsKeepTheirFiles(t *testing.T) {
 	if err := yaml.Unmarshal(c.text, &got); err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range map[string]string{"reader": "r.pass", "sql": "sub/s.pass"} {
+	for name, want := range map[string]string{"reader": "r.pass", "sql": "sub/s.pass", "operator": "o.pass"} {
 		if got := got.Credentials[name].File; got != filepath.Join(folder, want) {
 			t.Errorf("password_file of %s = %q, want it in %q", name, got, folder)
 		}
