@@ -117,7 +117,7 @@ func (m *Memory) DialContext(ctx context.Context, network, address string) (net.
 		}
 		switch {
 		case b == Refusing, b == Full:
-			return nil, &net.OpError{Op: "dial", Net: network, Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
+			return nil, &net.OpError{Op: "dial", Net: network, Err: os.NewSyscallError("connect", ErrRefused)}
 		case !b.drops():
 			client, server := newEnds(p.Addr())
 			client.addr = m.clientAddress()
@@ -166,7 +166,7 @@ func (e *end) failure(op string, deadline time.Time) error {
 	case !deadline.IsZero() && !time.Now().Before(deadline):
 		err = os.ErrDeadlineExceeded
 	case e.peer.closed && e.peer.resets:
-		err = os.NewSyscallError(op, syscall.ECONNRESET)
+		err = os.NewSyscallError(op, ErrReset)
 	default:
 		return nil
 	}

@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -111,7 +110,7 @@ func mustBeReset(t *testing.T, c net.Conn) {
 		if err == nil {
 			continue // what came before the reset
 		}
-		if !errors.Is(err, syscall.ECONNRESET) {
+		if !errors.Is(err, ErrReset) {
 			t.Errorf("read = %v, want a reset", err)
 		}
 		return
@@ -125,7 +124,7 @@ func mustRefuse(t *testing.T, p *Port) {
 	if err == nil {
 		c.Close()
 	}
-	if !errors.Is(err, syscall.ECONNREFUSED) {
+	if !errors.Is(err, ErrRefused) {
 		t.Errorf("connect = %v, want refused", err)
 	}
 }
