@@ -14,6 +14,7 @@ import (
 	"github.com/hypervigil/hypervigil/exporter"
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/test/support/kdctest"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // TestABadSecretStopsItsOwnTargetsAlone: at start, credentials with an unusable secret are accepted. A check and a reload reject them.
@@ -42,7 +43,7 @@ credentials:
 		t.Fatal(err)
 	}
 	says := []string{
-		`read password of credential "lost": open ` + password + ": no such file or directory",
+		`read password of credential "lost": open ` + password + ": " + ostest.NoFile(),
 		`read keytab of credential "foreign": ` + keytab + ": the keytab has no key of hv-reader@" + realm.Name,
 	}
 	_, checked := exporter.Check(s.config)

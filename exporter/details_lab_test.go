@@ -11,6 +11,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/test/support/kdctest"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // labTargets has a target in the lab for each prober.
@@ -96,6 +97,7 @@ func present(all map[string][]string, metrics ...string) []string {
 // TestConditions: conditions that do not stop SQL Server are visible in the corresponding modules.
 func TestConditions(t *testing.T) {
 	t.Parallel()
+	ostest.NeedDeadPorts(t)
 	s := serve(t, still(nil), lab.ConfigOptions{})
 	look := func(module, target string, metrics ...string) []string {
 		t.Helper()

@@ -12,12 +12,14 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // TestTheAdministratorsConnectionOfTheLab uses the dedicated administrator connection while SQL Server is healthy, while an administrator
 // occupies the connection, while all logins hang, and after the process has ended.
 func TestTheAdministratorsConnectionOfTheLab(t *testing.T) {
 	t.Parallel()
+	ostest.NeedDeadPorts(t)
 	s := serve(t, still(nil), lab.ConfigOptions{})
 	const target = "hv-lab/SQL01/MSSQLSERVER"
 	look := func(want ...string) {

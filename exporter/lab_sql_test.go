@@ -8,6 +8,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // wantSeries expects each line in the response, without the labels cluster, vm and sql_instance.
@@ -29,6 +30,7 @@ func wantSeries(t *testing.T, all map[string][]string, want ...string) {
 // TestDatabasesOfTheLab probes an instance of the lab, and again after it has stopped, when all metrics are missing.
 func TestDatabasesOfTheLab(t *testing.T) {
 	t.Parallel()
+	ostest.NeedDeadPorts(t)
 	s := serve(t, still(nil), lab.ConfigOptions{})
 	const module, target = "mssql_databases", "hv-lab/SQL01/MSSQLSERVER"
 	all, _ := s.scrape(t, module, target, 30)
@@ -105,6 +107,7 @@ func TestAvailabilityGroupsOfTheLab(t *testing.T) {
 // starts again.
 func TestDiagnosticsOfTheLab(t *testing.T) {
 	t.Parallel()
+	ostest.NeedDeadPorts(t)
 	s := serve(t, still(func(p *model.Profile) { p.ServiceStart = 0 }), lab.ConfigOptions{})
 	const module, target = "mssql_diagnostics", "hv-lab/SQL01/MSSQLSERVER"
 	inject := func(r model.Request) string {

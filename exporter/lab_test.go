@@ -28,6 +28,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
 )
 
@@ -466,6 +467,9 @@ func TestFaults(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
+			if !slices.Contains([]string{"", model.SQLHang, model.GuestHang}, tt.fault) {
+				ostest.NeedDeadPorts(t)
+			}
 			s := serve(t, tt.profile, tt.config)
 			for _, q := range []question{sqlWell, guestWell, hostWell, allUp} {
 				if !tt.cold {

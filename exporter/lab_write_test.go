@@ -5,12 +5,14 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // TestSmallWritesOfTheLab: the write probe detects a SQL Server that accepts logins but no writes, with the reason, and succeeds again
 // after the fault.
 func TestSmallWritesOfTheLab(t *testing.T) {
 	t.Parallel()
+	ostest.NeedDeadPorts(t)
 	s := serve(t, still(nil), lab.ConfigOptions{})
 	const target = "hv-lab/SQL01/MSSQLSERVER"
 	well := func() {

@@ -9,11 +9,13 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // TestLandingPageNamesWhatFailed: the page lists a target until its next successful probe.
 func TestLandingPageNamesWhatFailed(t *testing.T) {
 	t.Parallel()
+	ostest.NeedDeadPorts(t)
 	s := serve(t, still(func(p *model.Profile) { p.ServiceStart = 0 }), lab.ConfigOptions{})
 	const probe = "/probe?module=mssql_availability&target=hv-lab%2FSQL01%2FMSSQLSERVER"
 	shows := func(want bool) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // wantStopped waits until the page /stopped lists exactly these VMs.
@@ -38,6 +39,7 @@ func (f *fixture) wantStopped(t *testing.T, vms ...string) {
 // and it is no longer listed when it runs again. A reload changes nothing.
 func TestACrashIsListedBeforeTheNextLogin(t *testing.T) {
 	t.Parallel()
+	ostest.NeedDeadPorts(t)
 	for name, stealth := range map[string]bool{"the port refuses": false, "the port is silent": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -22,6 +22,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/ledger"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/receiver"
 )
 
@@ -329,7 +330,7 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 	if err := r.Close(); err != nil {
 		t.Error(err)
 	}
-	if !strings.Contains(logged.String(), "open "+secret+": no such file") {
+	if !strings.Contains(logged.String(), "open "+secret+": "+ostest.NoFile()) {
 		t.Errorf("the log does not name %s:\n%s", secret, logged.String())
 	}
 }

@@ -25,6 +25,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // asProgram is the environment variable that makes the test binary run the program.
@@ -114,9 +116,9 @@ func TestConfigCheck(t *testing.T) {
 		{
 			"unreadable password",
 			[]string{"--config.file", file("password.yml", strings.Replace(text, "password_file: \"", "password_file: \"/nowhere", 1))},
-			`read password of credential "reader": neither file nor folder found in / (rest`,
+			`read password of credential "reader": neither file nor folder found in ` + string(filepath.Separator) + " (rest",
 		},
-		{"missing file", []string{"--config.file", filepath.Join(dir, "none.yml")}, "none.yml: no such file or directory"},
+		{"missing file", []string{"--config.file", filepath.Join(dir, "none.yml")}, "none.yml: " + ostest.NoFile()},
 		{"empty file", []string{"--config.file", file("empty.yml", "")}, "the file is empty"},
 		{"web configuration", []string{"--config.file", good, "--web.config.file", file("web.yml", "colour: red\n")}, "field colour not found"},
 	} {

@@ -3,6 +3,7 @@ package clients
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
 
 	"github.com/go-kit/log"
@@ -27,7 +28,7 @@ func TestAStartRemovesOldHashes(t *testing.T) {
 	if err != nil || string(b) != "{}" {
 		t.Errorf("%s, %v, want nothing", b, err)
 	}
-	if i, err := os.Stat(file); err != nil || i.Mode().Perm()&0o077 != 0 {
+	if i, err := os.Stat(file); err != nil || runtime.GOOS != "windows" && i.Mode().Perm()&0o077 != 0 {
 		t.Errorf("%v, %v, want a file for nobody else", i, err)
 	}
 }

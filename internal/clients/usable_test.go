@@ -11,6 +11,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/test/support/kdctest"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 const secretsFile = `
@@ -52,8 +53,8 @@ func TestCheckSecrets(t *testing.T) {
 		exporter, receiver     string // part of the error, empty for none
 	}{
 		{"all is there", password, password, "", ""},
-		{"no password of the operator", password, lost, "", `read password of credential "operator": open DIR/none: no such file`},
-		{"no password of the reader", lost, password, `no such file or directory (used by reader of cluster c1)`, `credential "reader"`},
+		{"no password of the operator", password, lost, "", `read password of credential "operator": open DIR/none: ` + ostest.NoFile()},
+		{"no password of the reader", lost, password, ostest.NoFile() + ` (used by reader of cluster c1)`, `credential "reader"`},
 		{"no password for ntlm", password, "scheme: ntlm, " + lost, "", `read password of credential "operator": open DIR/none`},
 		{"a certificate", "scheme: certificate, cert_file: DIR/cert.pem, key_file: DIR/key.pem", password, "", ""},
 		{
@@ -72,7 +73,7 @@ func TestCheckSecrets(t *testing.T) {
 		if strings.Contains(tc.reader, "certificate") {
 			text = strings.Replace(text, "username: hv-reader, ", "", 1)
 		}
-		c, err := config.Parse("f.yml", []byte(strings.ReplaceAll(text, "DIR", dir)))
+		c, err := config.Parse("f.yml", []byte(strings.ReplaceAll(text, "DIR/", dir+string(filepath.Separator))))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -81,7 +82,7 @@ func TestCheckSecrets(t *testing.T) {
 			uses    config.Uses
 			want    string
 		}{{"exporter", c.ExporterCredentials(), tc.exporter}, {"receiver", c.ReceiverCredentials(), tc.receiver}} {
-			err, want := CheckSecrets(c, check.uses), strings.ReplaceAll(check.want, "DIR", dir)
+			err, want := CheckSecrets(c, check.uses), strings.ReplaceAll(check.want, "DIR/", dir+string(filepath.Separator))
 			switch {
 			case want == "" && err != nil, want != "" && (err == nil || !strings.Contains(err.Error(), want)):
 				t.Errorf("%s: the %s's secrets: %v, want %q", tc.name, check.program, err, want)

@@ -9,6 +9,8 @@ import (
 	"unicode/utf16"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 const splitMain = `credentials: {reader: {username: r, password_file: /r}}
@@ -107,7 +109,8 @@ func TestClusterFileErrors(t *testing.T) {
 			`DIR/hypervigil.yml:2: cluster_files[0]: no file matches DIR/clusters/*.yml`,
 		}},
 		{"no such folder", map[string]string{"hypervigil.yml": splitMain}, []string{
-			`DIR/hypervigil.yml:2: cluster_files[0]: open DIR/clusters: no such file or directory; only the file name can contain wildcards, as in clusters/*.yml`,
+			`DIR/hypervigil.yml:2: cluster_files[0]: open DIR/clusters: ` + ostest.NoFile() +
+				`; only the file name can contain wildcards, as in clusters/*.yml`,
 		}},
 		{"not a pattern", map[string]string{"hypervigil.yml": "cluster_files: ['[a']\n"}, []string{
 			`DIR/hypervigil.yml:1: cluster_files[0]: DIR/[a is not a valid pattern; use for example clusters/*.yml`,
@@ -119,7 +122,8 @@ func TestClusterFileErrors(t *testing.T) {
 			if err == nil {
 				t.Fatal("Load() accepted it")
 			}
-			if diff := cmp.Diff(tc.want, strings.Split(strings.ReplaceAll(err.Error(), folder, "DIR"), "\n")); diff != "" {
+			got := filepath.ToSlash(strings.ReplaceAll(err.Error(), folder, "DIR"))
+			if diff := cmp.Diff(tc.want, strings.Split(got, "\n")); diff != "" {
 				t.Errorf("problems (-want +got):\n%s", diff)
 			}
 		})

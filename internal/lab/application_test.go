@@ -7,18 +7,20 @@ import (
 	"errors"
 	"net/http"
 	"os"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/lab/wire"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // TestAWebServerAnswersWhileItWorks: in a VM without a SQL Server, at the URL of the lab's configuration.
 func TestAWebServerAnswersWhileItWorks(t *testing.T) {
 	t.Parallel()
+	ostest.NeedDeadPorts(t)
 	l := startFaultyAs(t, func(s model.Spec) model.Spec { return s.Serving("DC01", "W3SVC").Serving("SQL01", "SQLSERVERAGENT") })
 	path, err := l.Config(lab.ConfigOptions{Dir: t.TempDir()})
 	if err != nil {
@@ -58,8 +60,8 @@ func TestAWebServerAnswersWhileItWorks(t *testing.T) {
 		timeout time.Duration
 		want    error
 	}{
-		{model.WebCrash, time.Minute, syscall.ECONNREFUSED},
-		{model.WebStop, time.Minute, syscall.ECONNREFUSED},
+		{model.WebCrash, time.Minute, wire.ErrRefused},
+		{model.WebStop, time.Minute, wire.ErrRefused},
 		{model.WebHang, 100 * time.Millisecond, context.DeadlineExceeded},
 	} {
 		if err := get(time.Minute); err != nil {

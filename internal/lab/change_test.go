@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
 )
 
@@ -38,6 +39,7 @@ func TestChangesOverHTTP(t *testing.T) {
 
 func TestAnOldAddressIsSilent(t *testing.T) {
 	t.Parallel()
+	ostest.NeedDeadPorts(t)
 	l := startLab(t)
 	const instance = "SQL01/MSSQLSERVER"
 	old := l.Address(instance)

@@ -19,6 +19,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // faulty is a lab of today with what asks it.
@@ -252,6 +253,7 @@ func TestWhatKeepsTheMonitorOut(t *testing.T) {
 // TestALostVolumePausesItsMachines: Hyper-V calls them critical, and the volume says that nobody reaches it.
 func TestALostVolumePausesItsMachines(t *testing.T) {
 	t.Parallel()
+	ostest.NeedDeadPorts(t)
 	f := startFaulty(t)
 	f.inject(model.Request{Fault: model.VolumeLost})
 	h := f.host("HV1")

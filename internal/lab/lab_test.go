@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -22,6 +21,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/lab/wire"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
 )
 
@@ -44,11 +45,8 @@ func startLab(t *testing.T) *lab.Lab {
 
 // TestARelativeFolder: the hypervigil.yml of a lab is used from other folders, too.
 func TestARelativeFolder(t *testing.T) {
-	t.Parallel()
-	here, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
+	here := t.TempDir() // on Windows, the sources may be on another drive
+	t.Chdir(here)
 	dir, err := filepath.Rel(here, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -89,7 +87,7 @@ func knock(t *testing.T, address string) string {
 	case err == nil:
 		c.Close()
 		return "accepts"
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errors.Is(err, wire.ErrRefused):
 		return "refuses"
 	case errors.Is(err, context.Canceled):
 		return "silent"
@@ -99,6 +97,7 @@ func knock(t *testing.T, address string) string {
 
 func TestEachFaultAsAClientSeesIt(t *testing.T) {
 	t.Parallel()
+	ostest.NeedDeadPorts(t)
 	tests := []struct {
 		fault            string
 		host, guest, sql string

@@ -20,6 +20,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/reporting/overview"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // twoGuests is a small site: SQL01 on HV1, and SQL02 on HV2.
@@ -51,7 +52,7 @@ func (v *virtual) succeeds(line string) string {
 }
 
 func TestEachPasswordReachesOnlyItsMachines(t *testing.T) {
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	ostest.CacheDir(t)
 	var mu sync.Mutex
 	reached := map[string]map[string]bool{}
 	note := func(machine, user string) {
@@ -119,7 +120,7 @@ func TestEachPasswordReachesOnlyItsMachines(t *testing.T) {
 
 // TestAPlannedChangeOfAPasswordPagesNobody takes the time, the entry and the commands from the manual.
 func TestAPlannedChangeOfAPasswordPagesNobody(t *testing.T) {
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	ostest.CacheDir(t)
 	_, section, _ := strings.Cut(string(must(docs.Manual.ReadFile("guides/accounts.md"))), "## Change a password")
 	section, _, _ = strings.Cut(section, "\n## ")
 	allowed := must(time.ParseDuration(regexp.MustCompile(`within (\d+) s`).FindStringSubmatch(section)[1] + "s"))

@@ -23,6 +23,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/stack"
 	"github.com/hypervigil/hypervigil/internal/setup/generate"
 	"github.com/hypervigil/hypervigil/internal/test/support/external"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/rules"
 )
 
@@ -41,7 +42,7 @@ func TestTheAPIAnswersAsPrometheusDoes(t *testing.T) {
 	p.stop()
 	shown := v1.Range{Start: began.Add(-time.Minute), End: time.Now().Add(-time.Second), Step: 7 * time.Second}
 
-	dir, address := t.TempDir(), must(freeport.Addresses(1))[0]
+	dir, address := ostest.HistoryDir(t), must(freeport.Addresses(1))[0]
 	settings := filepath.Join(dir, "prometheus.yml")
 	check(t, os.CopyFS(filepath.Join(dir, "data"), os.DirFS(filepath.Join(filepath.Dir(file), "data", "history"))))
 	check(t, os.WriteFile(settings, fmt.Appendf(nil, "global: {evaluation_interval: %s}", rules.Duration(must(rules.Fast.Timing()).Evaluation)), 0o600))

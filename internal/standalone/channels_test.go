@@ -17,6 +17,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/lab/neighbours"
 	"github.com/hypervigil/hypervigil/internal/lab/wire"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 const (
@@ -37,7 +38,7 @@ type channels struct {
 // withChannels plays a story in which notify.people has the channels with these names. The receiver only observes.
 func withChannels(t *testing.T, names []string, story func(*channels)) {
 	t.Helper()
-	t.Setenv("XDG_CACHE_HOME", t.TempDir()) // preflight records rejected passwords there
+	ostest.CacheDir(t) // preflight records rejected passwords there
 	c := &channels{}
 	notify := func(v *virtual) string {
 		tls, authority, err := neighbours.Certificate()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 
@@ -111,7 +112,7 @@ func (r *reader) readRules() {
 
 // TestEveryPrintedCommandWorks in an installation that differs from the usual one in program, folder, port and approvers.
 func TestEveryPrintedCommandWorks(t *testing.T) {
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	ostest.CacheDir(t)
 	t.Setenv("USER", "ada")
 	needApproval := func(dir string) {
 		file := filepath.Join(dir, "hypervigil.yml")

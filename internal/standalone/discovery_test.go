@@ -16,12 +16,13 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/reporting/overview"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // discover replaces hypervigil.yml with that of "serve NODE", and allows recovery. Even the policy observed acts, so that only discovery
 // itself keeps commands from what it has found.
 func (v *virtual) discover() {
-	v.t.Setenv("XDG_CACHE_HOME", v.t.TempDir())
+	ostest.CacheDir(v.t)
 	controls := must(config.Load(v.file)).Receiver.Controls
 	check(v.t, os.Remove(v.file))
 	node, credentials, err := v.lab.Discovery()

@@ -22,6 +22,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/ui/console"
 	"github.com/hypervigil/hypervigil/rules"
 )
@@ -126,7 +127,7 @@ const approverToken = "the-token-of-the-approver-ada-0123456789"
 // different nodes: with three, logins that a busy machine delays could engage the storm brake.
 func newLab(t *testing.T, more string) (l *lab.Lab, file string) {
 	t.Helper()
-	dir := t.TempDir()
+	dir := ostest.HistoryDir(t)
 	spec := model.Default(model.Quick())
 	spec.VMs = spec.VMs[:2]
 	l = must(lab.Start(lab.Options{Spec: spec, Dir: dir, Logger: log.NewNopLogger()}))

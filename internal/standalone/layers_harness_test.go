@@ -22,6 +22,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/meter"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/reporting/overview"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 var everyVariant = flag.Bool("every-variant", false, "play each story about layers with each kind of machine, and wait for late pages")
@@ -41,7 +42,7 @@ func allPages() time.Duration { return slices.Max(variants(3*time.Minute, 17*tim
 // the mode act and the channels. edit does what else the user does before the start, and may be nil.
 func firstDay(t *testing.T, spec model.Spec, edit, story func(*virtual)) {
 	t.Helper()
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	ostest.CacheDir(t)
 	spec.Stealth = true
 	serve := func(v *virtual, o *Options) {
 		v.flags = nil // only before the first start

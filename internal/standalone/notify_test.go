@@ -10,13 +10,14 @@ import (
 	"testing"
 
 	"github.com/hypervigil/hypervigil/internal/config"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 
 // fileWith writes a hypervigil.yml that ends with more, and other files beside it. Nothing connects to its cluster.
 func fileWith(t *testing.T, more string, beside map[string]string) string {
 	t.Helper()
-	dir := t.TempDir()
+	dir := ostest.HistoryDir(t)
 	for name, text := range beside {
 		check(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
@@ -36,7 +37,7 @@ func TestNotifyIsCheckedAndShowsNoSecret(t *testing.T) {
 		`slack_configs: [{api_url: "https://chat.example/SECRET"}]`:      "notify.people.slack_configs[0].api_url: this file must not contain secrets",
 		`pagerduty_configs: [{routing_key: SECRET}]`:                     "such as routing_key_file",
 		`slack_configs: [{api_url_file: "https://chat.example/SECRET"}]`: "is a URL",
-		`pagerduty_configs: [{routing_key_file: SECRET}]`:                "notify.people.pagerduty_configs[0].routing_key_file: no such file",
+		`pagerduty_configs: [{routing_key_file: SECRET}]`:                "notify.people.pagerduty_configs[0].routing_key_file: " + ostest.NoFile(),
 		`email_configs: [{too: SECRET}]`:                                 "hypervigil.yml:5: notify.people.email_configs[0].too: unknown field",
 		`email_configs: SECRET`:                                          "must be a list",
 		`email_configs: [null]`:                                          "must be a list",

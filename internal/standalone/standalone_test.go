@@ -11,12 +11,14 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // The lab and the whole chain run in this process: probes, rules, routes, the receiver, and a mail. Both faults begin at once, because G8
 // confirms that of the network for 30 s.
 func TestHealsACrashAndFailsAVMOver(t *testing.T) {
 	t.Parallel()
+	ostest.NeedDeadPorts(t)
 	email, mails := mailServer(t)
 	l, file := newLab(t, "notify: {news: {"+email+"}}\n")
 	p := start(t, file)

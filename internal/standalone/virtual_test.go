@@ -35,6 +35,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/wire"
 	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 	"github.com/hypervigil/hypervigil/internal/standalone/prometheus"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 	"github.com/hypervigil/hypervigil/rules"
 )
@@ -141,7 +142,7 @@ func (s site) play(t *testing.T, story func(*virtual)) {
 		t.Skip("each story computes for some seconds")
 	}
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // its goroutines take turns, and to wake a thread for each costs more than the work
-	t.Setenv("XDG_CONFIG_HOME", t.TempDir())        // without a connection file
+	ostest.ConfigDir(t)                             // without a connection file
 	t.Setenv("GODEBUG", "tlsmlkem=0")               // each probe has a handshake, and ML-KEM is a third of its cost
 	// No name has an address. The first look-up makes a channel of the package net, which must not belong to a bubble.
 	defer func(r *net.Resolver) { net.DefaultResolver = r }(net.DefaultResolver)
@@ -149,7 +150,7 @@ func (s site) play(t *testing.T, story func(*virtual)) {
 	_, _ = net.DefaultResolver.LookupHost(t.Context(), "lab.invalid")
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(firstStart))
-		v := &virtual{t: t, network: &wire.Memory{}, dir: t.TempDir(), log: &inbox{}, flags: s.flags, stop: func() {}}
+		v := &virtual{t: t, network: &wire.Memory{}, dir: ostest.HistoryDir(t), log: &inbox{}, flags: s.flags, stop: func() {}}
 		defer dial.Divert(v.network)()
 		options := lab.Options{Spec: s.spec, Dir: v.dir, Logger: log.NewNopLogger(), Memory: v.network, Realms: s.realms}
 		if s.installed || s.discovered {

@@ -15,6 +15,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/tdsserver"
 	"github.com/hypervigil/hypervigil/internal/lab/wire"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
 )
 
@@ -176,11 +177,12 @@ func TestHungWire(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%v during=%v %s", tt.behaviour, tt.during, tt.encrypt), func(t *testing.T) {
 			t.Parallel()
+			if tt.behaviour == wire.Unanswered {
+				ostest.NeedDeadPorts(t)
+			}
 			port := servetest.Port(t, wire.Answering)
 			set := func(b wire.Behaviour) {
-				if err := port.Set(b); errors.Is(err, errors.ErrUnsupported) {
-					t.Skip(err)
-				} else if err != nil {
+				if err := port.Set(b); err != nil {
 					t.Error(err)
 				}
 			}

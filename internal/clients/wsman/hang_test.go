@@ -166,9 +166,7 @@ func TestEveryStageOfSilenceEndsAtTheDeadline(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newRawServer(t, tc.serve)
-			if err := s.port.Set(tc.behaviour); err != nil {
-				t.Fatal(err)
-			}
+			servetest.Set(t, s.port, tc.behaviour)
 			c := s.client(t)
 			const deadline = 300 * time.Millisecond
 			silentThere := func(err error) bool { return Reason(err) == tc.want }
@@ -315,6 +313,9 @@ func TestInvokeIsNeverRepeated(t *testing.T) {
 // so that its outcome is known.
 func TestInvokeAvoidsAConnectionThatWasClosed(t *testing.T) {
 	t.Parallel()
+	if runtime.GOOS == "windows" {
+		t.Skip("peek cannot check an idle connection on Windows; invokeIdleTimeout applies instead")
+	}
 	var requests sync.Map
 	closed := make(chan struct{})
 	s := newRawServer(t, func(id identity, c net.Conn) {
@@ -360,9 +361,7 @@ func TestWarmConnectionToADeadMachine(t *testing.T) {
 			if _, err := c.Identify(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if err := s.port.Set(behaviour); err != nil {
-				t.Fatal(err)
-			}
+			servetest.Set(t, s.port, behaviour)
 			err := endsInTime(t, 900*time.Millisecond, func(ctx context.Context) error {
 				_, err := c.Identify(ctx)
 				return err
@@ -371,9 +370,7 @@ func TestWarmConnectionToADeadMachine(t *testing.T) {
 				t.Errorf("Identify = %v, reason %q, want %q", err, got, want)
 			}
 			// When the server is back, no broken connection is used.
-			if err := s.port.Set(wire.Answering); err != nil {
-				t.Fatal(err)
-			}
+			servetest.Set(t, s.port, wire.Answering)
 			if _, err := c.Identify(t.Context()); err != nil {
 				t.Errorf("Identify of the machine that came back: %v", err)
 			}
@@ -386,9 +383,7 @@ func TestSilentFirstAddressLeavesTimeForTheSecond(t *testing.T) {
 	t.Parallel()
 	good := newFakeServer(t, always(200, fixtureIdentify))
 	dead := newRawServer(t, nil)
-	if err := dead.port.Set(wire.Unanswered); err != nil {
-		t.Fatal(err)
-	}
+	servetest.Set(t, dead.port, wire.Unanswered)
 	address := dead.port.Addr().String()
 	err := reaches(t, time.Second, works, func(ctx context.Context) error {
 		_, err := newClient(t, good.options(address, good.addr())).Identify(ctx)

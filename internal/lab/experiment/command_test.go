@@ -14,6 +14,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/setup/drill"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // parsed are the options of a command line.
@@ -91,7 +92,7 @@ func TestWhatCannotBePlayedIsRefused(t *testing.T) {
 		"--fault: unknown scenario meteor: use one of alertmanager": {"--fault=meteor"},
 		"--trials=0: must be 1 or more":                             {"--all", "--trials=0"},
 		"these scenarios do not exist in these configurations":      {"--fault=quarantine", "--era=2008r2"},
-		"no such file": {"--scenario=" + filepath.Join(t.TempDir(), "none.yml")},
+		ostest.NoFile(): {"--scenario=" + filepath.Join(t.TempDir(), "none.yml")},
 	} {
 		o := parsed(t, args...)
 		o.Out = t.TempDir()

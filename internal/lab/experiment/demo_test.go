@@ -48,7 +48,7 @@ func TestWhatMakeHandsOnIsUnderstood(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	o, p = parse(nil)
-	if plot, err := o.plot(); err != nil || len(plot.acts) != 2 || filepath.Base(p.One) != "hypervigil" {
+	if plot, err := o.plot(); err != nil || len(plot.acts) != 2 || strings.TrimSuffix(filepath.Base(p.One), ".exe") != "hypervigil" {
 		t.Errorf("with empty variables: %+v, %+v, %v", plot, p, err)
 	}
 }

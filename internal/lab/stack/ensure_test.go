@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +22,9 @@ esac
 // ensure runs the script with these programs on PATH besides the system's, and returns what it says.
 func ensure(t *testing.T, dir string, programs map[string]string) (stdout, stderr string) {
 	t.Helper()
+	if runtime.GOOS == "windows" {
+		t.Skip("the script and its stand-ins need a POSIX system")
+	}
 	bin := filepath.Join(dir, "bin")
 	if err := os.MkdirAll(bin, 0o755); err != nil {
 		t.Fatal(err)

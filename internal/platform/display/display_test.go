@@ -43,7 +43,9 @@ func TestShell(t *testing.T) {
 		t.Skip("no POSIX shell")
 	}
 	for _, w := range words {
-		out, err := exec.CommandContext(t.Context(), sh, "-c", "printf '%s|' "+Shell(w)).Output()
+		cmd := exec.CommandContext(t.Context(), sh)
+		cmd.Stdin = strings.NewReader("printf '%s|' " + Shell(w)) // on Windows, an argument would be quoted and parsed once more
+		out, err := cmd.Output()
 		if string(out) != w+"|" || err != nil {
 			t.Errorf("sh reads %s as %q, %v, want %q", Shell(w), out, err, w)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/setup/drill"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // clusterWords finds a line that somebody without a cluster should not have to read.
@@ -22,6 +23,7 @@ var clusterWords = regexp.MustCompile(`(?i).*(cluster|\bnodes?\b|\broles?\b|quor
 
 func TestConformanceWithoutACluster(t *testing.T) {
 	t.Parallel()
+	ostest.NeedDeadPorts(t)
 	for name, tt := range map[string]struct {
 		spec model.Spec
 		want string
@@ -77,6 +79,7 @@ func promised(t *testing.T) (names []string) {
 
 func TestConformanceOfAllLayersInOneEntry(t *testing.T) {
 	t.Parallel()
+	ostest.NeedDeadPorts(t)
 	spec := model.Default(model.Quick())
 	spec.VMs[0].RunsOn = config.LayerWindows
 	spec.VMs[1].RunsOn = config.LayerHost

@@ -8,6 +8,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
+
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 const day = 24 * time.Hour
@@ -64,7 +66,7 @@ func TestAWrongClockLosesNoHistory(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			dir := filepath.Join(t.TempDir(), "data")
+			dir := filepath.Join(ostest.HistoryDir(t), "data")
 			runAt(t, dir, 0, 360)
 			for _, r := range runs {
 				if got := runAt(t, dir, r.clock, r.minutes); got != r.want {

@@ -15,6 +15,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
+
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 var up = labels.FromStrings("__name__", "up")
@@ -36,7 +38,7 @@ func past(t *testing.T, days int, keep time.Duration) (dir string) {
 	if testing.Short() {
 		t.Skip("each compaction syncs several files")
 	}
-	dir = t.TempDir()
+	dir = ostest.HistoryDir(t)
 	db, err := newDisk(options(dir, keep)).open()
 	check(t, err)
 	for at, n := time.Now().AddDate(0, 0, -days), 0; n < days*24*60; n++ {
@@ -174,7 +176,7 @@ func TestTheLimitOfSizeDeletesTheOldest(t *testing.T) {
 
 func TestAFullDiskCostsOnlyHistory(t *testing.T) {
 	t.Parallel()
-	s, err := New(options(t.TempDir(), 720*time.Hour))
+	s, err := New(options(ostest.HistoryDir(t), 720*time.Hour))
 	check(t, err)
 	s.disk.freeBytes = func(string) (uint64, error) { return minFreeBytes - 1, nil }
 	s.disk.lastCommit.Store(new(time.Now().Add(-commitWithin)))
@@ -186,7 +188,7 @@ func TestAFullDiskCostsOnlyHistory(t *testing.T) {
 
 func TestAHangingDiskHoldsNoRuleBack(t *testing.T) {
 	t.Parallel()
-	s, _ := started(t, t.TempDir())
+	s, _ := started(t, ostest.HistoryDir(t))
 	release, calls := make(chan struct{}), new(atomic.Int32)
 	query := func(_ context.Context, from storage.Queryable) (int, error) {
 		first := calls.Add(1) == 1
@@ -208,7 +210,7 @@ func TestAHangingDiskHoldsNoRuleBack(t *testing.T) {
 // Nobody takes samples out of the queue, as if a write never returned.
 func TestAHangingDiskHoldsNoScrapeBack(t *testing.T) {
 	t.Parallel()
-	s, err := New(options(t.TempDir(), 720*time.Hour))
+	s, err := New(options(ostest.HistoryDir(t), 720*time.Hour))
 	check(t, err)
 	for n := range queueLength + 10 {
 		app := s.Appender(t.Context())
@@ -243,7 +245,7 @@ func TestADamagedChunkIsReportedWhenItIsRead(t *testing.T) {
 
 func TestRefusedSamplesAreNotWritten(t *testing.T) {
 	t.Parallel()
-	d := newDisk(options(t.TempDir(), 720*time.Hour))
+	d := newDisk(options(ostest.HistoryDir(t), 720*time.Hour))
 	db, err := d.open()
 	check(t, err)
 	defer db.Close()
@@ -257,7 +259,7 @@ func TestRefusedSamplesAreNotWritten(t *testing.T) {
 
 func TestAStrayFileDoesNotPreventTheStart(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
+	dir := ostest.HistoryDir(t)
 	chunks := filepath.Join(dir, "memory", "chunks_head")
 	check(t, os.MkdirAll(chunks, 0o700))
 	check(t, os.WriteFile(filepath.Join(chunks, "000001"), []byte("this is no chunk"), 0o600))

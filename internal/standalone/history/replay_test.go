@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/standalone/history/recording"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 func TestAReplayFillsTheMemoryAndWritesABlock(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
+	dir := ostest.HistoryDir(t)
 	check(t, recording.Write(filepath.Join(dir, recording.Folder), []recording.Series{{
 		Labels:  map[string]string{"__name__": "up"},
 		Samples: []recording.Sample{{After: 0, Value: 1}, {After: time.Minute, Value: 1}, {After: 2 * time.Minute, Value: 1}},

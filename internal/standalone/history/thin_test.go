@@ -9,6 +9,8 @@ import (
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/value"
+
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 func TestTheDiskGetsEveryChange(t *testing.T) {
@@ -46,7 +48,7 @@ func TestAMetricWithoutARuleIsInMemoryOnlyIfTheDiskFails(t *testing.T) {
 	t.Parallel()
 	for free, inMemory := range map[uint64]uint64{minFreeBytes: 0, 0: 1} {
 		synctest.Test(t, func(t *testing.T) {
-			o := options(t.TempDir(), 30*day)
+			o := options(ostest.HistoryDir(t), 30*day)
 			o.ForRules = func(string) bool { return false }
 			s, err := New(o)
 			check(t, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/hypervigil/hypervigil/internal/standalone/history"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 func TestAReceiverIsNotMissedBeforeItsFirstScrape(t *testing.T) {
@@ -26,7 +27,7 @@ func TestAReceiverIsNotMissedBeforeItsFirstScrape(t *testing.T) {
 		"scraped, and cannot act": {scraped: []float64{1}, after: 10 * time.Second, pages: 1},
 	} {
 		logger := slog.New(slog.DiscardHandler)
-		store, err := history.New(history.Options{Dir: t.TempDir(), Logger: logger, Registry: client.NewRegistry()})
+		store, err := history.New(history.Options{Dir: ostest.HistoryDir(t), Logger: logger, Registry: client.NewRegistry()})
 		if err != nil {
 			t.Fatal(err)
 		}

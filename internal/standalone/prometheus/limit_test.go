@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/hypervigil/hypervigil/internal/standalone/history"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/rules"
 )
 
@@ -37,7 +38,7 @@ func must[T any](value T, err error) T {
 func newReader(t *testing.T, series int) reader {
 	t.Helper()
 	logger := slog.New(slog.DiscardHandler)
-	store := must(history.New(history.Options{Dir: t.TempDir(), Keep: 30 * day, Logger: logger, Registry: client.NewRegistry()}))
+	store := must(history.New(history.Options{Dir: ostest.HistoryDir(t), Keep: 30 * day, Logger: logger, Registry: client.NewRegistry()}))
 	now := time.Now().Truncate(day).Add(day).Unix() // so that the steps of subqueries are the same in each run
 	appender := store.Appender(t.Context())
 	for name, count := range map[string]int{"wide": series, "up": 10} {

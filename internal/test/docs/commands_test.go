@@ -8,6 +8,7 @@ import (
 
 	"github.com/alecthomas/kingpin/v2"
 
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 
@@ -17,6 +18,7 @@ var oneProgram = ctl.Program{Name: "hypervigil", Serves: true}
 // TestTheListOfCommands generates the page from what --help shows. A flag that many commands share is described once.
 func TestTheListOfCommands(t *testing.T) {
 	t.Parallel()
+	ostest.NeedLinux(t, "the default paths that the reference lists")
 	topics := oneProgram.Topics(t.Context())
 	commands := func(topic ctl.Topic) []*kingpin.CmdModel {
 		return (&kingpin.CmdGroupModel{Commands: topic.Commands}).FlattenedCommands()

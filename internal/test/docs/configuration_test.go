@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/hypervigil/hypervigil/internal/config"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // least is a file with nothing in it that could be left out, besides what makes a list or a map have an entry.
@@ -116,6 +117,7 @@ func tree(t *testing.T) any {
 // TestEveryFieldIsDescribed compares the reference with the types that hypervigil.yml is decoded into.
 func TestEveryFieldIsDescribed(t *testing.T) {
 	t.Parallel()
+	ostest.NeedLinux(t, "the default paths that the reference lists")
 	described := map[string][]string{}
 	page := read(t, "reference/configuration.md")
 	for _, r := range rows(page) {

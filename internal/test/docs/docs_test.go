@@ -25,7 +25,7 @@ const manual = root + "/docs"
 
 // located returns the path of a page. A path that begins with root is complete already.
 func located(page string) string {
-	if strings.HasPrefix(page, root) {
+	if strings.HasPrefix(filepath.ToSlash(page), root) {
 		return page
 	}
 	return filepath.Join(manual, page)

@@ -31,6 +31,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/platform/display"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 	"github.com/hypervigil/hypervigil/receiver"
 )
@@ -233,7 +234,7 @@ func TestNoSecretIsShown(t *testing.T) { // the commands keep rejected passwords
 	if testing.Short() {
 		t.Skip("it runs every program against the lab")
 	}
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	ostest.CacheDir(t)
 	others := httptest.NewServer(http.NotFoundHandler())
 	defer others.Close()
 	l, err := lab.Start(lab.Options{Dir: t.TempDir(), Logger: log.NewNopLogger()})

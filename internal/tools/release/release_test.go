@@ -19,6 +19,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/setup/generate"
 	"github.com/hypervigil/hypervigil/internal/test/support/external"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // packed writes the archive of a platform with small files in the programs' places, and returns the folder of its files.
@@ -223,6 +224,7 @@ func TestNewerCommitsHaveNewerVersions(t *testing.T) {
 // TestPurgeTakesOurPartOutOfPrometheus: otherwise it reports for ever that Hypervigil is down. A file whose marks were damaged stays as it is.
 func TestPurgeTakesOurPartOutOfPrometheus(t *testing.T) {
 	t.Parallel()
+	ostest.NeedLinux(t, "Debian and RPM packages")
 	sh, err := exec.LookPath("sh")
 	if err != nil {
 		t.Skip("no POSIX shell")
@@ -282,6 +284,7 @@ func TestPurgeTakesOurPartOutOfPrometheus(t *testing.T) {
 // masked service: that must not leave a package half installed.
 func TestScriptsOfPackages(t *testing.T) {
 	t.Parallel()
+	ostest.NeedLinux(t, "Debian and RPM packages")
 	sh, err := exec.LookPath("sh")
 	if err != nil {
 		t.Skip("no POSIX shell")

@@ -23,6 +23,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/test/support/adtest"
 	"github.com/hypervigil/hypervigil/internal/test/support/gsstest"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 // TestActiveDirectory runs the programs in a domain of Samba. Hosts and guests are those of the lab, behind a WinRM listener of MIT's GSS
@@ -31,7 +32,7 @@ func TestActiveDirectory(t *testing.T) {
 	if !adtest.Apart(t) {
 		return
 	}
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	ostest.CacheDir(t)
 	l, err := lab.Start(lab.Options{Dir: t.TempDir(), Logger: log.NewNopLogger()})
 	if err != nil {
 		t.Fatal(err)

@@ -21,6 +21,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/test/support/kdctest"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 
@@ -29,7 +30,7 @@ func TestCheckupWithoutAnyFile(t *testing.T) {
 	realm, names := joined(t, "")
 	t.Setenv("KRB5_CONFIG", realm.Config)
 	t.Setenv("KRB5CCNAME", "FILE:"+realm.Cache())
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	ostest.CacheDir(t)
 	resolve(t, names)
 
 	var stdout, stderr bytes.Buffer

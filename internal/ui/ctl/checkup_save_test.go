@@ -7,12 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 
 // TestCheckupKeepsOtherFiles: a check-up replaces only its own page, and says what it wrote and what it did not.
 func TestCheckupKeepsOtherFiles(t *testing.T) {
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	ostest.CacheDir(t)
 	vars := serve(t, "--as-installed", "--era", "today")
 	dir := t.TempDir()
 	page, edited, fresh := filepath.Join(dir, "report.html"), filepath.Join(dir, "hypervigil.yml"), filepath.Join(dir, "new.yml")

@@ -11,13 +11,13 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/setup/checkup"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 
 // TestCheckup goes from a node's address to a report, a web page and a configuration, as an administrator does who has nothing else.
 func TestCheckup(t *testing.T) {
-	cache := t.TempDir()
-	t.Setenv("XDG_CACHE_HOME", cache)
+	cache := ostest.CacheDir(t)
 	vars := serve(t, "--as-installed", "--era", "today")
 	dir := t.TempDir()
 	page, file := filepath.Join(dir, "report.html"), filepath.Join(dir, "hypervigil.yml")
@@ -99,7 +99,7 @@ func marshal(t *testing.T, r checkup.Report) string {
 
 // TestCheckupOfAMixedSite: what is not checked is printed, and is no reason for another exit status.
 func TestCheckupOfAMixedSite(t *testing.T) {
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	ostest.CacheDir(t)
 	vars := serve(t, "--as-installed", "--mixed")
 	var out bytes.Buffer
 	code := ctl.Run(t.Context(), []string{"checkup", `\\` + vars["NODE"], "--credentials", vars["CREDENTIALS"]}, &out, &out)
@@ -113,7 +113,7 @@ func TestCheckupOfAMixedSite(t *testing.T) {
 
 // TestCheckupWithoutACluster: neither the text nor the page names what the user does not have.
 func TestCheckupWithoutACluster(t *testing.T) {
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	ostest.CacheDir(t)
 	for flag, wants := range map[string][]string{
 		"--single":       {"mes01: 1 SQL Server.\n", "Yes, if SQL Server crashes or SQL Server hangs. By default, it asks"},
 		"--runs-on=host": {"hv1: 1 host, ", " HOST ", " HV1 ", "Yes, if SQL Server crashes, SQL Server hangs or Windows fails."},

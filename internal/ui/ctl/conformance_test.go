@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 
@@ -42,7 +43,7 @@ func TestConformance(t *testing.T) {
 	}{
 		{t.Context(), []string{"--config", wrong, "--out", out}, " services: FAILS\n", " assertions fail\n"},
 		{interrupted, []string{"--config", file, "--out", out}, "\n0 of ", "interrupted; the report contains what was checked"},
-		{t.Context(), []string{"--config", filepath.Join(dir, "none.yml")}, "", "none.yml: no such file"},
+		{t.Context(), []string{"--config", filepath.Join(dir, "none.yml")}, "", "none.yml: " + ostest.NoFile()},
 		{t.Context(), []string{"--config", file, "--change-vm", "hv-lab/SQL01"}, "", "differ; pass the VM that may be changed in both"},
 		{t.Context(), []string{"--config", file, "--out", out, "--drill", out + "/."}, "", "would replace the report of the drill"},
 		{t.Context(), []string{"--config", file, "--out", dir, "--drill", out}, "", "is not the report of a drill"},

@@ -7,12 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 
 // TestEveryFileNamesTheCause: whichever YAML file an editor has spoilt, the error has its name, the line and the cause.
 func TestEveryFileNamesTheCause(t *testing.T) {
-	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	ostest.ConfigDir(t)
 	dir := t.TempDir()
 	bad, good := filepath.Join(dir, "bad.yml"), filepath.Join(dir, "good.yml")
 	if err := os.WriteFile(good, []byte("rule_files: [bad.yml]\n"), 0o600); err != nil {

@@ -7,12 +7,13 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 
 // TestResumeFindsEveryPause: the receiver compares IDs exactly, and names the pause after the loss of a ledger in small letters.
 func TestResumeFindsEveryPause(t *testing.T) {
-	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	ostest.ConfigDir(t)
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /api/v1/pauses", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")

@@ -22,6 +22,7 @@ import (
 	"github.com/hypervigil/hypervigil/exporter"
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 	receiving "github.com/hypervigil/hypervigil/receiver"
 )
@@ -37,7 +38,7 @@ func TestASlowDomainLocksNoAccount(t *testing.T) { sendWrongPassword(t, 3*time.S
 // sendWrongPassword runs the three programs with a wrong password, which the domain rejects after the delay.
 func sendWrongPassword(t *testing.T, delay time.Duration) {
 	t.Helper()
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	ostest.CacheDir(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("the lab's dead machines need Linux")
 	}

@@ -13,12 +13,13 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/setup/preflight"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 
 func TestPreflight(t *testing.T) {
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	ostest.CacheDir(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("the lab's dead machines need Linux")
 	}

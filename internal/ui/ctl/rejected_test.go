@@ -13,13 +13,14 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 
 // TestNoCommandRepeatsARejectedPassword: an administrator tries one command after the other with the same wrong password. The domain gets it
 // once, and each command says how to correct it.
 func TestNoCommandRepeatsARejectedPassword(t *testing.T) {
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	ostest.CacheDir(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("the lab's dead machines need Linux")
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/sqlengine"
 	"github.com/hypervigil/hypervigil/internal/lab/tdsserver"
 	"github.com/hypervigil/hypervigil/internal/setup/drill/load"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
 )
 
@@ -168,6 +169,7 @@ func do(t *testing.T, p *sqlserver.Prober, texts ...string) {
 // TestAcknowledgedCommitsSurviveACrash crashes the service under short transactions, and brings it back.
 func TestAcknowledgedCommitsSurviveACrash(t *testing.T) {
 	t.Parallel()
+	ostest.NeedDeadPorts(t)
 	l, p := startLab(t)
 	c := client(t, load.Options{Prober: p, Rows: 7, Every: time.Millisecond, KnockEvery: 20 * time.Millisecond})
 	stop := start(t, c)
@@ -203,6 +205,7 @@ func TestAcknowledgedCommitsSurviveACrash(t *testing.T) {
 // TestACutNetworkIsLost shows the time without TCP where nobody refuses, and that the transaction under way is not counted.
 func TestACutNetworkIsLost(t *testing.T) {
 	t.Parallel()
+	ostest.NeedDeadPorts(t)
 	l, p := startLab(t)
 	c := client(t, load.Options{
 		Prober: p, Every: time.Millisecond, KnockEvery: 20 * time.Millisecond, Statement: time.Second,

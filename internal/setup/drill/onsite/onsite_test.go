@@ -25,6 +25,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 	"github.com/hypervigil/hypervigil/internal/setup/drill"
 	"github.com/hypervigil/hypervigil/internal/setup/drill/load"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -141,6 +142,7 @@ func (c *chain) handler() http.Handler {
 // that is measured without a receiver is measured here, and the tables are gone at the end.
 func TestADrillAgainstTheLab(t *testing.T) {
 	t.Parallel()
+	ostest.NeedDeadPorts(t)
 	c := start(t, func(c *chain) {
 		in, err := c.lab.Inject(model.Request{Fault: model.ServiceCrash, VM: "SQL01"})
 		if err != nil {

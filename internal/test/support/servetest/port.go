@@ -23,10 +23,16 @@ func Port(t testing.TB, b wire.Behaviour) *wire.Port {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = p.Close() }) // the test's server may have closed it
+	Set(t, p, b)
+	return p
+}
+
+// Set makes the port behave like b. The test is skipped if the system cannot do b.
+func Set(t testing.TB, p *wire.Port, b wire.Behaviour) {
+	t.Helper()
 	if err := p.Set(b); errors.Is(err, errors.ErrUnsupported) {
 		t.Skip(err)
 	} else if err != nil {
 		t.Fatal(err)
 	}
-	return p
 }

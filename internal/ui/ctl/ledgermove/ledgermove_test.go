@@ -22,6 +22,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 	"github.com/hypervigil/hypervigil/internal/reporting/history"
 	"github.com/hypervigil/hypervigil/internal/test/support/etcdtest"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl/ledgermove"
 )
 
@@ -162,7 +163,7 @@ func TestMoveCarriesTheHistory(t *testing.T) {
 func TestMove(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	s.moveRefused(ledgermove.ToEtcd, "no such file")
+	s.moveRefused(ledgermove.ToEtcd, ostest.NoFile())
 	records := []ledger.Op{s.record(incident.Acting), {Key: "watchdog", Value: []byte("1")}}
 	if err := s.file(s.commit(records...)); err != nil {
 		t.Fatal(err)
