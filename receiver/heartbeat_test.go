@@ -254,7 +254,7 @@ func TestHeartbeatShowsNoSecret(t *testing.T) {
 				t.Errorf("%v failures of %s, want %v", got, reason, want)
 			}
 		}
-		shown := b.log.String()
+		shown := strings.ReplaceAll(b.log.String(), `\\`, `\`) // logfmt escapes the separators of Windows
 		for _, want := range []string{"heartbeat accepted", "HTTP status 404", "tcp_refused", "receiver.heartbeat.url_file: " + file} {
 			if n := strings.Count(shown, want); n != 1 {
 				t.Errorf("the log says %q %d times, want once, when it begins:\n%s", want, n, shown)

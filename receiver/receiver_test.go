@@ -22,7 +22,6 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/ledger"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
-	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/receiver"
 )
 
@@ -330,7 +329,7 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 	if err := r.Close(); err != nil {
 		t.Error(err)
 	}
-	if !strings.Contains(logged.String(), "open "+secret+": "+ostest.NoFile()) {
+	if !strings.Contains(logged.String(), "open "+secret+": no such file") {
 		t.Errorf("the log does not name %s:\n%s", secret, logged.String())
 	}
 }
