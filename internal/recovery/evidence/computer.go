@@ -41,7 +41,7 @@ func (i Identity) pinsComputer(listed Names) bool {
 	return verified && goesByName && sameEntry
 }
 
-// AboutStranger tells an operator of Stranger.
+// AboutStranger names Stranger, and says what to do.
 func (i Identity) AboutStranger() string {
 	const text = "computer %s answers in place of %s " +
 		"(if that is intended, set name: %[1]s in hypervigil.yml; pauses and never_touch then need that name too)"
