@@ -59,7 +59,7 @@ func TestFollowingTheAdviceOfTheReport(t *testing.T) {
 		v.cause(model.HostPowerOff, "SQL02")
 		time.Sleep(2 * time.Minute)
 		r = v.monthlyReport()
-		if len(r.Events) != 7 || r.Events[6].Title != "The Hyper-V host HV2 failed" || len(r.Events[6].Affected) != 2 {
+		if len(r.Events) != 7 || r.Events[6].Title != "A Hyper-V host failed" || len(r.Events[6].Affected) != 2 {
 			t.Errorf("want seven events, the last a dead host with two SQL Servers: %s", v.succeeds("hypervigil report"))
 		}
 	})

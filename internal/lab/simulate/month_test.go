@@ -112,7 +112,7 @@ func TestTheReportAgreesWithTheLab(t *testing.T) {
 		"25 02:48 The guest OS of SQL03 did not respond. Started by somebody else after 27 min. Hypervigil would have reset the VM",
 		"SQL Server crashes: Allow. 3 cases for the action, 0 against. In 3 cases",
 		"SQL Server hangs: Ask first. 0 cases for the action, 1 against. In 1 case, it would have been needless.",
-		"9 07:40 The Hyper-V host HV2 failed. SQL02: down for 46 s; SQL04: down for 46 s.", "11 13:02 Several servers went down at the same time",
+		"9 07:40 A Hyper-V host failed. SQL02: down for 46 s; SQL04: down for 46 s.", "11 13:02 Several servers went down at the same time",
 		"The VM loses its network: No evidence yet.",
 	} {
 		if !strings.Contains(text.String(), want) {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/config"
-	"github.com/hypervigil/hypervigil/internal/platform/display"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 )
@@ -21,33 +20,29 @@ func faultOfLostHost() evidence.Fault {
 	return classes[slices.IndexFunc(classes, func(c guard.FaultClass) bool { return c.NodeLost })].Fault
 }
 
-// blameLostHost gives the open outage of a subject the fault Host and the node's name, if it began when the cluster lost the VM's node.
+// blameLostHost gives the open outage of a subject the fault Host, if it began when the cluster lost the VM's node.
 // A quick failover is over before the alert about the node fires, so no incident would say that.
 func (r *Recorder) blameLostHost(v *vmObservation, s Subject) {
 	if r.tracks[s].last().State != Down || !v.config.RunsOn.Has(config.LayerCluster) {
 		return
 	}
 	for n, o := range r.tracks[s].Outages {
-		hasOtherCause := o.Plan.Stage != "" && !o.HostLost()
-		if !o.To.IsZero() || o.Host != "" || hasOtherCause {
-			continue
-		}
-		if node, lost := v.lostHostAround(o.From); lost {
-			o.Fault = faultOfLostHost()
-			o.Host = display.Cut(node, maxName)
-			r.edit(s).Outages[n] = o
+		unexplained := o.To.IsZero() && o.Plan.Stage == "" && !o.HostLost()
+		if unexplained && v.lostHostAround(o.From) {
+			r.edit(s).Outages[n].Fault = faultOfLostHost()
 		}
 	}
 }
 
-// lostHostAround returns the node on which the VM last answered, and whether the cluster lost it around the first failed login.
-func (v *vmObservation) lostHostAround(failed time.Time) (node string, lost bool) {
+// lostHostAround reports whether the cluster lost the node on which the VM last answered, at about the time of its first failed login.
+func (v *vmObservation) lostHostAround(failed time.Time) bool {
 	answered := failed.Add(-v.state.Config.Receiver.SampleInterval)
+	node := ""
 	for _, owner := range v.state.Owners(v.id) {
 		if !owner.Since.After(answered) {
 			node = owner.Node
 		}
 	}
 	since, lost := v.state.Clusters[v.id.Cluster].Seen.Lost[node]
-	return node, lost && since.Sub(failed).Abs() <= hostLossWindow
+	return lost && since.Sub(failed).Abs() <= hostLossWindow
 }

@@ -20,8 +20,6 @@ type Outage struct {
 	State State `json:"state"`
 	// EndUnknown says that the subject was not seen up at To: Hypervigil stopped, or could not see it any more.
 	EndUnknown bool `json:"end_unknown,omitempty"`
-	// Host is the node that the VM lost when the outage began; empty if that was not seen.
-	Host string `json:"host,omitempty"`
 
 	// The rest is from the incident, if there was one. Its page exists only within receiver.retention.closed.
 	// Fault can also be Host without such an incident; see blameLostHost.

@@ -27,16 +27,9 @@ func TestWhichOutagesAreOneEvent(t *testing.T) {
 		o.Plan = history.Plan{Rung: "restart_service", At: o.From, Stage: history.WouldAct}
 		return o
 	}
-	lost := func(host string) history.Outage {
-		o := down(10, 70, evidence.Host, "")
-		o.Host = host
-		return o
-	}
 	glimpse := down(10, 10, "", "")
 	glimpse.EndUnknown = true
 	for want, outages := range map[string]map[history.Subject][]history.Outage{
-		"The Hyper-V host HV1 failed (SQL01: down for 1 min; SQL02: down for 1 min)":          {one: {lost("HV1")}, two: {lost("HV1")}},
-		"The Hyper-V hosts HV1 and HV2 failed (SQL01: down for 1 min; SQL02: down for 1 min)": {one: {lost("HV2")}, two: {lost("HV1")}},
 		"A Hyper-V host failed (SQL01: down for 29 s; SQL02: down for 50 s)": {
 			one: {down(11, 40, "", "")}, agent: {glimpse, down(20, 60, "", "")}, two: {down(15, 65, evidence.Host, "b")},
 		},

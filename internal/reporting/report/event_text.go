@@ -177,7 +177,7 @@ func eventTitle(lead *Outage, all []*Outage) string {
 	case lead.Fault == "":
 		return name + " went down, cause not recorded"
 	case class.NodeLost:
-		return lostHostsTitle(all)
+		return "A Hyper-V host failed"
 	case class.GuestDead:
 		return "Windows stopped responding on " + lead.VM
 	case lead.Service && !lead.Fault.OfService():
@@ -188,24 +188,6 @@ func eventTitle(lead *Outage, all []*Outage) string {
 		return name + " crashed"
 	}
 	return fmt.Sprintf(class.Past, name)
-}
-
-// lostHostsTitle names the hosts that the outages lost, as far as the history knows them.
-func lostHostsTitle(outages []*Outage) string {
-	var hosts []string
-	for _, o := range outages {
-		if o.record.Host != "" && !slices.Contains(hosts, o.record.Host) {
-			hosts = append(hosts, o.record.Host)
-		}
-	}
-	slices.Sort(hosts)
-	switch len(hosts) {
-	case 0:
-		return "A Hyper-V host failed"
-	case 1:
-		return "The Hyper-V host " + hosts[0] + " failed"
-	}
-	return "The Hyper-V hosts " + strings.Join(hosts, " and ") + " failed"
 }
 
 // healer is RepairedBy. After the loss of a host, that is the cluster even if no incident says so.

@@ -82,7 +82,7 @@ func TestEachEventOfTheLabIsOneRow(t *testing.T) {
 	}
 	t.Log(forms["text"])
 	want := []string{
-		`The Hyper-V host HV2 failed\|SQL02: down [^;]*; SQL04: down [^;]*left the repair to the cluster[^;]*Ended without Hypervigil`,
+		`A Hyper-V host failed\|SQL02: down [^;]*; SQL04: down [^;]*left the repair to the cluster[^;]*Ended without Hypervigil`,
 		`SQL Server SQL02 crashed\|SQL02: down for 47 min\|.*not allowed.*An operator.*would have saved about 45 min`,
 		`SQL Server SQL03 crashed\|[^;]*not allowed.*An operator.*would have begun the repair up to`,
 		`SQL Server SQL01 crashed\|[^;]*Hypervigil started it.*The action helped`,
