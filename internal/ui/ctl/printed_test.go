@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -45,10 +44,6 @@ func TestEveryPrintedCommandParses(t *testing.T) {
 					continue
 				}
 				found++
-				lacksFiles := strings.HasPrefix(m[1], "generate all") && !strings.Contains(m[1], "--prometheus")
-				if lacksFiles && runtime.GOOS == "windows" { // these flags have no defaults there, so the reader has to add them
-					args = append(args, "--prometheus=X", "--alertmanager=X")
-				}
 				fitted := strings.Fields(unusual.Fit("hypervigil " + strings.Join(args, " ")))[1:]
 				for _, args := range [][]string{args, fitted} {
 					line := Program{Name: "hypervigil"}.commandLine(t.Context(), &connection{}, io.Discard, io.Discard)
