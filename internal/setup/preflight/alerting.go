@@ -1,7 +1,6 @@
 package preflight
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -17,6 +16,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/setup/budget"
 	"github.com/hypervigil/hypervigil/internal/setup/finding"
 	"github.com/hypervigil/hypervigil/internal/setup/generate/inhibit"
+	"github.com/hypervigil/hypervigil/internal/setup/installation"
 )
 
 // unanswered notes why a program could not be asked.
@@ -160,14 +160,11 @@ func muted(m inhibit.Mute) cause {
 	}
 }
 
-// The usual paths on this machine, for the commands in findings.
-var (
-	ownFile          = config.Here().File
-	prometheusFolder = cmp.Or(config.Here().Prometheus, "PROMETHEUS-FOLDER")
-)
+// ownFile is the usual path on this machine, for the commands in findings.
+var ownFile = config.Here().File
 
-var writeRoutes = "hypervigilctl generate alertmanager --config " + ownFile + " --out " + prometheusFolder + " --merge " +
-	filepath.Join(prometheusFolder, "alertmanager.yml")
+var writeRoutes = "hypervigilctl generate alertmanager --config " + ownFile + " --out " + installation.AlertmanagerFolder + " --merge " +
+	filepath.Join(installation.AlertmanagerFolder, "alertmanager.yml")
 
 var noWatchdog = cause{
 	Error, checkAlerting, "No notifications arrive from Alertmanager.",

@@ -184,7 +184,7 @@ func (c *checks) rules(loaded []loadedRule) {
 
 // writeRules is the command that writes the rules. console is quoted for a shell.
 func writeRules(speed rules.Speed, console string) string {
-	return "hypervigilctl generate rules --speed " + speed.String() + " --out " + prometheusFolder + " --console-url " + console
+	return "hypervigilctl generate rules --speed " + speed.String() + " --out " + installation.PrometheusFolder + " --console-url " + console
 }
 
 // differingRules lists the names of the rules for which no loaded rule has the same content.
@@ -450,8 +450,8 @@ func (c *checks) checkTargets(ctx context.Context, pool string) {
 const noAlerts = "Hypervigil learns of no fault, and recovers nothing."
 
 var rewriteJobs = finding.Separate("Write the scrape jobs again, and reload Prometheus:").
-	Run("hypervigilctl generate prometheus --config " + ownFile + " --out " + prometheusFolder + " --merge " +
-		filepath.Join(prometheusFolder, "prometheus.yml"))
+	Run("hypervigilctl generate prometheus --config " + ownFile + " --out " + installation.PrometheusFolder + " --merge " +
+		filepath.Join(installation.PrometheusFolder, "prometheus.yml"))
 
 func noRules(command string) cause {
 	return cause{

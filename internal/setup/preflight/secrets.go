@@ -10,6 +10,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/platform/display"
 	"github.com/hypervigil/hypervigil/internal/setup/finding"
+	"github.com/hypervigil/hypervigil/internal/setup/installation"
 )
 
 // checkExposedSecrets notes the secrets that every user of this machine can read.
@@ -119,7 +120,7 @@ var anySender = cause{
 var noToken = cause{
 	Error, checkSecret, "The token of the webhook does not exist yet.", "The receiver does not start without it.",
 	finding.Say("This creates it, and connects Prometheus and Alertmanager on the same server:").
-		Run("hypervigilctl generate all --config " + ownFile).
+		Run(installation.GenerateAll(ownFile)).
 		Say("If Alertmanager runs on another server, see " + display.Docs + "guides/several-servers.md."),
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/platform/display"
 	"github.com/hypervigil/hypervigil/internal/setup/checkup"
 	"github.com/hypervigil/hypervigil/internal/setup/discover"
+	"github.com/hypervigil/hypervigil/internal/setup/installation"
 )
 
 // checkupFiles are the paths of --html and --save. Both may be empty.
@@ -94,5 +95,5 @@ func (p *printer) nextSteps(path string, credentials *discover.Credentials) {
 		p.line("  %s", config.IntegratedAccountWithKeytab)
 	}
 	p.line("Next, connect Prometheus and Alertmanager (%sguides/prometheus.md):", display.Docs)
-	p.line("  %s generate all --config %s", program, display.Shell(path))
+	p.line("  %s", installation.GenerateAll(display.Shell(path)))
 }

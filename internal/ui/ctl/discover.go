@@ -15,6 +15,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/platform/display"
 	"github.com/hypervigil/hypervigil/internal/setup/discover"
+	"github.com/hypervigil/hypervigil/internal/setup/installation"
 )
 
 // addDiscover adds "discover".
@@ -192,8 +193,8 @@ func printChanges(w io.Writer, changes discover.Changes) error {
 		}
 	}
 	if changes.Services {
-		return say(w, "\nPrometheus needs scrape jobs for the services. To add those that are missing, run: "+
-			"hypervigilctl generate all")
+		return say(w, "\nPrometheus needs scrape jobs for the services. To add those that are missing, run: %s",
+			installation.GenerateAll(config.Here().File)) // Fit inserts the real path
 	}
 	return nil
 }

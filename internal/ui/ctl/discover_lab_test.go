@@ -20,6 +20,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/platform/display"
+	"github.com/hypervigil/hypervigil/internal/setup/installation"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 
@@ -141,7 +142,7 @@ func updateClusterFile(t *testing.T, file, text string) {
 	write(own, "clusters:\n"+cluster[:begin]+cluster[end:])
 	out := run(t, "discover", "--update", file, "--write")
 	if !strings.HasPrefix(out, "+ VM SQL04, MSSQLSERVER at 127.") || !strings.Contains(out, "; it only observes\n\nA VM with") ||
-		!strings.HasSuffix(out, "hypervigilctl generate all --config "+display.Shell(file)+"\n") {
+		!strings.HasSuffix(out, installation.GenerateAll(display.Shell(file))+"\n") {
 		t.Errorf("without SQL04: %s", out)
 	}
 	added := strings.Replace(cluster[begin:], "        sql_servers:", "        policy: observed\n        sql_servers:", 1)

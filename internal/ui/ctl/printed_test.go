@@ -44,6 +44,10 @@ func TestEveryPrintedCommandParses(t *testing.T) {
 					continue
 				}
 				found++
+				namesBothFiles := slices.Contains(args, "--prometheus") && slices.Contains(args, "--alertmanager")
+				if strings.HasPrefix(m[1], "generate all") && !namesBothFiles {
+					t.Errorf("%s: hypervigil %s: Windows requires --prometheus and --alertmanager", file, m[1])
+				}
 				fitted := strings.Fields(unusual.Fit("hypervigil " + strings.Join(args, " ")))[1:]
 				for _, args := range [][]string{args, fitted} {
 					line := Program{Name: "hypervigil"}.commandLine(t.Context(), &connection{}, io.Discard, io.Discard)

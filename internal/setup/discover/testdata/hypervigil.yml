@@ -49,7 +49,7 @@ clusters:
     other_vms: [CLA, DC01]
 
 receiver:
-  webhook: {token_file: ./webhook.token}   # "hypervigilctl generate all" creates it
+  webhook: {token_file: ./webhook.token}   # the command "generate all" creates it
   # Change these URLs if Alertmanager and Prometheus run on another server.
   alertmanagers: ["http://127.0.0.1:9093"]
   prometheus: http://127.0.0.1:9090   # preflight checks its rules and scrape jobs
