@@ -69,29 +69,53 @@ func (st *stepper) withLists(sample Sampled, cluster Cluster, entry *config.Clus
 	cluster.aloneOn = aloneOn
 	for _, vm := range entry.VirtualMachines {
 		id := evidence.VM{Cluster: entry.Name, Name: vm.Name}
-		hosts := st.s.hiddenCopies(sample.VMs, id)
 		copies := st.s.copiesIn(sample.VMs, id)
-		running := copies.Running()
-		if st.hasOpen(id, (*Incident).seesSecondCopy) {
+		twiceOn := st.s.runsTwiceOn(sample.VMs, id)
+		copySeen := st.hasOpen(id, (*Incident).seesSecondCopy)
+		copyHides := st.hasOpen(id, func(i *Incident) bool { return i.seesCopyOn(sample.VMs.Silent()) })
+		switch {
+		case len(twiceOn) > 0:
+			cluster.ranTwice[vm.Name] = twiceOn
 			aloneOn[vm.Name] = ""
-		}
-		if len(running) == 1 {
+		case copyHides:
+			aloneOn[vm.Name] = ""
+		case copySeen:
+			aloneOn[vm.Name] = soleHost(copies)
+		case len(copies.Running()) == 1:
 			aloneOn[vm.Name] = cmp.Or(soleHost(copies), aloneOn[vm.Name])
 		}
-		if len(hosts) == 0 && len(running) < 2 {
-			continue
-		}
-		aloneOn[vm.Name] = ""
-		for _, one := range running {
-			hosts = append(hosts, one.Host)
-		}
-		cluster.ranTwice[vm.Name] = hosts
 	}
 	return cluster
 }
 
+// runsTwiceOn lists the hosts of a VM with several running copies, including the hidden ones. It is empty for any other VM.
+func (s *State) runsTwiceOn(lists evidence.HostLists, id evidence.VM) []string {
+	hosts := s.hiddenCopies(lists, id)
+	running := s.copiesIn(lists, id).Running()
+	if len(hosts) == 0 && len(running) < 2 {
+		return nil
+	}
+	for _, one := range running {
+		hosts = append(hosts, one.Host)
+	}
+	return hosts
+}
+
 // seesSecondCopy reports whether an incident waits for the end of a second copy. A guest can reveal one that no host lists.
 func (i *Incident) seesSecondCopy() bool { return guard.Any(i.Verdicts, guard.RunsTwice) }
+
+// seesCopyOn reports whether the second copy is on one of these hosts, according to the guest.
+func (i *Incident) seesCopyOn(hosts []string) bool {
+	if !i.seesSecondCopy() {
+		return false
+	}
+	for _, snap := range slices.Backward(i.Snapshots) {
+		if snap.GuestHost.Known() {
+			return slices.ContainsFunc(hosts, func(host string) bool { return wmi.SameComputer(snap.GuestHost.Value, host) })
+		}
+	}
+	return false
+}
 
 // hiddenCopies lists the silent hosts among those on which a VM ran twice.
 func (s *State) hiddenCopies(lists evidence.HostLists, id evidence.VM) []string {

@@ -167,19 +167,27 @@ func TestTheFirstStartOfAVMIsNoMove(t *testing.T) {
 
 func TestACopyThatOnlyTheGuestRevealsStartsTheWaitAgain(t *testing.T) {
 	t.Parallel()
-	stopped := wmi.VirtualMachine{State: wmi.VMOff, Replication: wmi.ReplicationOriginal}
-	replica := wmi.VirtualMachine{State: wmi.VMRunning, Replication: wmi.ReplicationFailedOver}
-	st := mixedEntry(t)
-	listCopies(st, stopped, replica)
-	i := Incident{ID: "a", Subject: evidence.Subject{VM: unclustered, Instance: "MSSQLSERVER", Fault: evidence.Service}, Phase: Waiting}
-	i.Next = st.now.Add(time.Hour)
-	i.Verdicts = []guard.Verdict{{Guard: "G19", Outcome: guard.Hold, Reason: "runs_twice"}}
-	st.s.Incidents = st.s.Incidents.With(i)
-	listCopies(st, wmi.VirtualMachine{State: wmi.VMUnknown}, replica)
-	listCopies(st, stopped, replica)
-	alone := st.now
-	listCopies(st, stopped, replica)
-	if since := st.s.Owners(unclustered)[0].Since; !since.Equal(alone) {
-		t.Errorf("the wait starts at %s, want %s", since, alone)
+	for name, c := range map[string]struct{ hidden, visible wmi.ReplicaPart }{
+		"beside a replica":       {wmi.ReplicationOriginal, wmi.ReplicationFailedOver},
+		"beside an original":     {wmi.ReplicationReplica, wmi.ReplicationOriginal},
+		"beside a restored copy": {},
+	} {
+		stopped := wmi.VirtualMachine{State: wmi.VMOff, Replication: c.hidden}
+		running := wmi.VirtualMachine{State: wmi.VMRunning, Replication: c.visible}
+		st := mixedEntry(t)
+		listCopies(st, running, stopped)
+		listCopies(st, stopped, running) // the move
+		i := Incident{ID: "a", Subject: evidence.Subject{VM: unclustered, Instance: "MSSQLSERVER", Fault: evidence.Service}, Phase: Waiting}
+		i.Next = st.now.Add(time.Hour)
+		i.Verdicts = []guard.Verdict{{Guard: "G19", Outcome: guard.Hold, Reason: "runs_twice"}}
+		i.Snapshots = []*evidence.Snapshot{{GuestHost: evidence.Reading[string]{At: st.now, Value: "n1"}}}
+		st.s.Incidents = st.s.Incidents.With(i)
+		listCopies(st, wmi.VirtualMachine{State: wmi.VMUnknown}, running)
+		listCopies(st, stopped, running)
+		alone := st.now
+		listCopies(st, stopped, running)
+		if owners := st.s.Owners(unclustered); len(owners) != 2 || !owners[1].Since.Equal(alone) {
+			t.Errorf("%s: owners %v, want one move that ends at %s", name, owners, alone)
+		}
 	}
 }
