@@ -331,3 +331,11 @@ func TestCloseEndsWhatIsFrozenAndLeavesTheServerItsOwn(t *testing.T) {
 		t.Errorf("%d connections are still filed", n)
 	}
 }
+
+func TestAFailedAcceptDoesNotEndThePort(t *testing.T) {
+	p := echo(t)
+	_ = p.ln.SetDeadline(time.Now()) // each accept fails
+	time.Sleep(quiet)
+	_ = p.ln.SetDeadline(time.Time{})
+	roundTrip(t, dial(t, p))
+}
