@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/hypervigil/hypervigil/internal/platform/atomicfile"
+	"github.com/hypervigil/hypervigil/internal/setup/installation"
 )
 
 // output is a file to write.
@@ -76,6 +77,9 @@ func putAll(stdout io.Writer, files []output) error {
 // An existing file that differs can contain the user's own jobs or receivers, so only force replaces it. The new file gets its owner, mode
 // and ACL.
 func (o output) stage() (stagedFile, error) {
+	if err := installation.CheckFilledIn(o.path); err != nil {
+		return stagedFile{}, err
+	}
 	if err := os.MkdirAll(filepath.Dir(o.path), 0o755); err != nil {
 		return stagedFile{}, fmt.Errorf("create folder --out: %w", err)
 	}
