@@ -224,7 +224,7 @@ func (a *Advice) conclude() {
 		parts = append(parts, "It is allowed already, and can stay so.")
 	case good > 0:
 		a.Verdict = AskFirst
-		parts = append(parts, fmt.Sprintf("That is too few: \"Allow\" needs %d cases.", minCases))
+		parts = append(parts, fmt.Sprintf("That is too few for a new permission, which needs %d cases.", minCases))
 		if allowedSomewhere {
 			parts = append(parts, "Where it is allowed already, it can stay so.")
 		}
