@@ -678,6 +678,13 @@ func TestALostAnswerCounts(t *testing.T) {
 	s.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
 		return context.WithValue(ctx, handshakeKey{}, a.Handshake(nil))
 	}
+	// Under Wine, a connection that is reset before its accept would end a server with a plain listener.
+	s.Listener.Close()
+	port, err := wire.Listen("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Listener = port
 	s.Start()
 	t.Cleanup(s.Close)
 	c := clientOf(t, Options{
@@ -689,7 +696,7 @@ func TestALostAnswerCounts(t *testing.T) {
 			t.Fatal("a closed connection is an answer")
 		}
 	}
-	_, err := c.Identify(t.Context())
+	_, err = c.Identify(t.Context())
 	checkText(t, err, "HV1 did not answer the login; the password may be wrong")
 	if n := proofs.Load(); n != 1 {
 		t.Errorf("the password was sent %d times, want 1", n)
