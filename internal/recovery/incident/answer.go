@@ -130,6 +130,16 @@ func (st *stepper) loggedIn(id evidence.VM, instance string, login evidence.Read
 	st.setVM(id, vm)
 }
 
+// siblingsAnswered records what the VM's other instances answered in the reading of an incident. A time-out does not count, because such a
+// reading may be too short for an instance that is only slow.
+func (st *stepper) siblingsAnswered(id evidence.VM, snap *evidence.Snapshot) {
+	for _, instance := range sortedKeys(snap.Siblings) {
+		if login := snap.Siblings[instance]; login.Value.Answered() {
+			st.loggedIn(id, instance, login)
+		}
+	}
+}
+
 // StoppedCleanly reports whether the newest reading shows that somebody has stopped a service other than SQL Server. Windows stops services
 // cleanly too, when their SQL Server has crashed. So all SQL Servers of the VM must work, and none may be in a recovery.
 func (s *State) StoppedCleanly(id evidence.VM, service string) bool {

@@ -14,7 +14,8 @@ import (
 // pollTimeout limits one background reading of a VM with a quick guest. What its host answers later counts for the next one.
 const pollTimeout = 8 * time.Second
 
-// deadGuestTimeout is added to pollTimeout for the disk counters of a guest that may be dead. No other reading waits for them.
+// deadGuestTimeout is added to pollTimeout for the disk counters of a guest that may be dead. The next poll waits for them. So a lost
+// node does not get this time: the VM may be back on another node long before it ends.
 const deadGuestTimeout = time.Minute
 
 // shutdownEventsFor is how far back the guest's log is read for a shutdown: longer than one may take (G32).
@@ -154,13 +155,15 @@ func (st *stepper) pollOf(id evidence.VM, vm *VM, inventoried *config.VirtualMac
 	query.Fields = []evidence.Field{evidence.FieldHost}
 	_, heartbeatLost := vm.early[evidence.NoInstance]
 	guestMayBeDead := heartbeatLost || st.hasOpen(id, (*Incident).guestSilent)
-	if guestMayBeDead {
-		query.ExtraTimeout = deadGuestTimeout
-	} else {
+	query.Owner = st.s.Owner(id)
+	_, nodeLost := st.s.Clusters[id.Cluster].Seen.Lost[query.Owner]
+	switch {
+	case !guestMayBeDead:
 		query.Fields = append(query.Fields, evidence.FieldGuest)
 		query.ExtraGuestTimeout = vm.latency.extraTimeout()
+	case !nodeLost:
+		query.ExtraTimeout = deadGuestTimeout
 	}
 	query.Fields = evidence.Within(inventoried.RunsOn, query.Fields)
-	query.Owner = st.s.Owner(id)
 	return PollVM{Query: query}
 }

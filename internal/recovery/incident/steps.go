@@ -137,6 +137,7 @@ func (st *stepper) readDone(e ReadDone) {
 		snap = trimmed(snap, vm.GroupName())
 	}
 	st.loggedIn(i.VM, st.instanceToRead(i), snap.Login)
+	st.siblingsAnswered(i.VM, snap)
 	st.learnSpeed(i.VM, snap)
 	i.dropLateEarly(snap)
 	switch step {
