@@ -53,6 +53,9 @@ func TestFollowingTheAdviceOfTheReport(t *testing.T) {
 			v.t.Fatalf("the hang asks nobody: %s", explained)
 		}
 		v.succeeds("hypervigil" + approve)
+		if _, status := v.command("hypervigil status"); strings.Contains(status, "your approval") || strings.Contains(status, "Act now") {
+			t.Errorf("status still calls an operator after the approval: %s", status)
+		}
 		v.within(time.Minute, "the approved plan runs", func() bool { return v.commandsTo("SQL03") > 0 })
 		time.Sleep(time.Minute)
 

@@ -41,6 +41,7 @@ func (alerts *Alerts) Compared(s *incident.State, now time.Time) *Alerts {
 		}
 		if i != nil {
 			a.Incident = i.ID
+			a.noteApproval(i, now)
 			sameFault := a.speaksOfIncident() || a.saysItIsDown()
 			if sameFault && a.recoveredBy(i) && stillAnswers(s, i, now) {
 				a.OverSince = i.HealthyAt
@@ -51,6 +52,23 @@ func (alerts *Alerts) Compared(s *incident.State, now time.Time) *Alerts {
 	}
 	out.Sort()
 	return &out
+}
+
+// noteApproval rewords a call that an operator has just answered with an approval. The rules learn of that later, and ask for it until
+// then. The alert is not over, because the fault lasts.
+func (a *Alert) noteApproval(i *incident.Incident, now time.Time) {
+	callsToFault := a.aboutIncident() && a.saysItIsDown()
+	if !callsToFault || i.Closed() || Next(i, now).Who == Operator {
+		return
+	}
+	for _, approval := range i.Approvals {
+		valid := approval.Refused == "" && approval.Void == ""
+		justAnswered := approval.At.After(a.Since) && now.Sub(approval.At) < lingers
+		if valid && justAnswered {
+			a.Summary = "Approved by " + approval.By + ": the recovery" + a.About(" of ") + "."
+			a.Description = "The incident shows what Hypervigil does next."
+		}
+	}
 }
 
 // speaksOfIncident reports whether the alert starts a recovery, or calls an operator to one.

@@ -9,6 +9,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
+	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 	"github.com/hypervigil/hypervigil/rules"
@@ -208,5 +209,41 @@ func TestADeadHostComesBeforeAnEarlierFault(t *testing.T) {
 	w.breaks("SQL01", evidence.NoInstance, evidence.Host, incident.Confirming, func(i *incident.Incident) { i.OwnerBefore = "HV1" })
 	if h := overview.Of(w.State, now).Headline; !strings.HasSuffix(h.Incident, ".host") {
 		t.Errorf("with an incident about the node: %+v, want that one", h)
+	}
+}
+
+// TestAnApprovalAnswersTheCall, unless the incident needs an operator again.
+func TestAnApprovalAnswersTheCall(t *testing.T) {
+	t.Parallel()
+	const call = "SQLServerUnreachable"
+	const answered = "Approved by ada: the recovery of MSSQLSERVER on SQL01."
+	const asks = "Recovery waits for your approval."
+	for name, tt := range map[string]struct {
+		alert   string
+		phase   incident.Phase
+		ago     time.Duration
+		refused string
+		want    string
+	}{
+		"the checks run again":      {call, incident.Confirming, time.Second, "", answered},
+		"the plan runs":             {call, incident.Acting, time.Second, "", answered},
+		"the plan has failed":       {call, incident.Escalated, time.Second, "", asks},
+		"another plan is offered":   {call, incident.Proposed, time.Second, "", asks},
+		"the approval was refused":  {call, incident.Confirming, time.Second, "stale", asks},
+		"the call came afterwards":  {call, incident.Confirming, 2 * time.Minute, "", asks},
+		"the alert about the fault": {"SQLServerDown", incident.Acting, time.Second, "", asks},
+	} {
+		w := healthy()
+		w.breaks("SQL01", "MSSQLSERVER", evidence.Service, tt.phase, func(i *incident.Incident) {
+			i.Approvals = []incident.Approval{{Approval: guard.Approval{By: "ada", At: now.Add(-tt.ago)}, Refused: tt.refused}}
+		})
+		alert := overview.Alert{
+			VM: evidence.VM{Cluster: "hv-cl1", Name: "SQL01"}, Instance: "MSSQLSERVER", Name: tt.alert, Recovery: tt.alert != call,
+			Summary: asks, Since: now.Add(-time.Minute),
+		}
+		compared := (&overview.Alerts{At: now, Firing: []overview.Alert{alert}}).Compared(w.State, now)
+		if got := compared.Firing[0]; got.Summary != tt.want || got.Over {
+			t.Errorf("%s: %+v, want it to go on as %q", name, got, tt.want)
+		}
 	}
 }
