@@ -808,6 +808,7 @@ func TestTooLargeAnAnswer(t *testing.T) {
 		return tdsserver.Response{Results: []tdsserver.Result{first}}
 	}}
 	p := start(t, server{handler: h}).prober(t, config.Strict)
+	p.config.PacketSize = 16000 // four times the default, because each packet costs system calls, which are slow under Wine
 	_, failures := p.DatabaseReport(within(t, time.Minute))
 	if diff := cmp.Diff([]string{"log in: protocol"}, parts(failures)); diff != "" || !strings.Contains(failures[0].Error(), "64 MiB") {
 		t.Errorf("missing (-want +got)\n%s\n%v", diff, failures)
