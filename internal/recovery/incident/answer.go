@@ -133,8 +133,10 @@ func (st *stepper) loggedIn(id evidence.VM, instance string, login evidence.Read
 // siblingsAnswered records what the VM's other instances answered in the reading of an incident. A time-out does not count, because such a
 // reading may be too short for an instance that is only slow.
 func (st *stepper) siblingsAnswered(id evidence.VM, snap *evidence.Snapshot) {
+	verified := st.s.VMs.of(id).Identity.Binding.ServerNames
 	for _, instance := range sortedKeys(snap.Siblings) {
-		if login := snap.Siblings[instance]; login.Value.Answered() {
+		login := snap.Siblings[instance]
+		if login.Value.Answered() && !otherServer(verified[instance], login.Value.ServerName) {
 			st.loggedIn(id, instance, login)
 		}
 	}

@@ -19,6 +19,7 @@ func TestTheLoginsToOtherInstancesCount(t *testing.T) {
 		"it works":            {evidence.Login{Up: true}, true},
 		"it has just started": {evidence.Login{Reason: dial.Other, ErrorNumber: 18452}, true},
 		"it may only be slow": {evidence.Login{Reason: dial.LoginTimeout}, false},
+		"another one answers": {evidence.Login{Up: true, ServerName: `TEST\SALES`}, false},
 	} {
 		w := newHarness(t, actPolicy, "SALES")
 		w.warm()

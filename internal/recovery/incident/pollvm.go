@@ -14,8 +14,8 @@ import (
 // pollTimeout limits one background reading of a VM with a quick guest. What its host answers later counts for the next one.
 const pollTimeout = 8 * time.Second
 
-// deadGuestTimeout is added to pollTimeout for the disk counters of a guest that may be dead. The next poll waits for them. So a lost
-// node does not get this time: the VM may be back on another node long before it ends.
+// deadGuestTimeout is added to pollTimeout for the disk counters of a guest that may be dead. A poll of a lost node gets no extra time,
+// because it would delay the first poll after the failover.
 const deadGuestTimeout = time.Minute
 
 // shutdownEventsFor is how far back the guest's log is read for a shutdown: longer than one may take (G32).

@@ -86,7 +86,7 @@ func (st *stepper) newQuery(i *Incident) evidence.Query {
 func (st *stepper) recognized(i *Incident, snap *evidence.Snapshot) *evidence.Snapshot {
 	verified := st.s.VMs.of(i.VM).Identity.Binding.ServerNames[st.instanceToRead(i)]
 	answered := snap.Login.Value.ServerName
-	if verified == "" || answered == "" || strings.EqualFold(verified, answered) {
+	if !otherServer(verified, answered) {
 		return snap
 	}
 	unrecognized := *snap
@@ -95,6 +95,11 @@ func (st *stepper) recognized(i *Incident, snap *evidence.Snapshot) *evidence.Sn
 		Detail: fmt.Sprintf("SQL Server %s answers instead of %s; correct its address in hypervigil.yml or in DNS", answered, verified),
 	}
 	return &unrecognized
+}
+
+// otherServer reports whether both names of SQL Servers are known, and differ.
+func otherServer(verified, answered string) bool {
+	return verified != "" && answered != "" && !strings.EqualFold(verified, answered)
 }
 
 // hangTimeout is how long a login may take in a snapshot about a hang. It may wait until the next snapshot is due, so that a slow login
