@@ -53,7 +53,8 @@ func TestFollowingTheAdviceOfTheReport(t *testing.T) {
 			v.t.Fatalf("the hang asks nobody: %s", explained)
 		}
 		v.succeeds("hypervigil" + approve)
-		if _, status := v.command("hypervigil status"); strings.Contains(status, "your approval") || strings.Contains(status, "Act now") {
+		_, status := v.command("hypervigil status")
+		if !strings.Contains(status, "Recovery was approved by ada.") || strings.Contains(status, "Act now") {
 			t.Errorf("status still calls an operator after the approval: %s", status)
 		}
 		v.within(time.Minute, "the approved plan runs", func() bool { return v.commandsTo("SQL03") > 0 })

@@ -19,6 +19,9 @@ type Brief struct {
 	Check   string    // the safety check that delays or prevents the action
 }
 
+// asksForApproval is Brief.Next while a plan is offered. The rules copy it into their summaries.
+const asksForApproval = "Recovery waits for your approval"
+
 // BriefOf describes an open incident.
 func BriefOf(i *incident.Incident, now time.Time) Brief {
 	b := Brief{Symptom: briefSymptom(i), Next: "Hypervigil checks the fault"}
@@ -30,7 +33,7 @@ func BriefOf(i *incident.Incident, now time.Time) Brief {
 	}
 	switch stateInPage(i, now) {
 	case NeedsApproval:
-		b.Next = "Recovery waits for your approval"
+		b.Next = asksForApproval
 	case Escalated:
 		if acted(i) {
 			b.Next = Upper(RecoveryOf(i)) + " did not help"

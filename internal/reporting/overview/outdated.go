@@ -41,7 +41,6 @@ func (alerts *Alerts) Compared(s *incident.State, now time.Time) *Alerts {
 		}
 		if i != nil {
 			a.Incident = i.ID
-			a.noteApproval(i, now)
 			sameFault := a.speaksOfIncident() || a.saysItIsDown()
 			if sameFault && a.recoveredBy(i) && stillAnswers(s, i, now) {
 				a.OverSince = i.HealthyAt
@@ -49,25 +48,37 @@ func (alerts *Alerts) Compared(s *incident.State, now time.Time) *Alerts {
 			}
 		}
 		a.OverSince = a.OverSince.UTC()
+		a.noteApproval(recent[a.Cluster], now)
 	}
 	out.Sort()
 	return &out
 }
 
-// noteApproval rewords a call that an operator has just answered with an approval. The rules learn of that later, and ask for it until
-// then. The alert is not over, because the fault lasts.
-func (a *Alert) noteApproval(i *incident.Incident, now time.Time) {
-	callsToFault := a.aboutIncident() && a.saysItIsDown()
-	if !callsToFault || i.Closed() || Next(i, now).Who == Operator {
+// noteApproval corrects an alert that asks for an approval which was just given: Prometheus sees it only with its next scrape. The alert
+// is not over, because the fault lasts. all are the incidents of the alert's cluster.
+func (a *Alert) noteApproval(all []incident.Incident, now time.Time) {
+	whatIsBroken, _, asks := strings.Cut(a.Summary, asksForApproval)
+	if !asks {
 		return
 	}
-	for _, approval := range i.Approvals {
-		valid := approval.Refused == "" && approval.Void == ""
-		justAnswered := approval.At.After(a.Since) && now.Sub(approval.At) < lingers
-		if valid && justAnswered {
-			a.Summary = "Approved by " + approval.By + ": the recovery" + a.About(" of ") + "."
-			a.Description = "The incident shows what Hypervigil does next."
+	approver := ""
+	for n := range all {
+		i := &all[n]
+		if i.Closed() || !a.sameSubjectAs(i) {
+			continue
 		}
+		if Next(i, now).Who == Operator {
+			return
+		}
+		for _, approval := range i.Approvals {
+			if approval.Refused == "" && approval.Void == "" {
+				approver = approval.By
+			}
+		}
+	}
+	if approver != "" {
+		a.Summary = whatIsBroken + "Recovery was approved by " + approver + "."
+		a.Description = "No need to act now. The incident shows what Hypervigil does next."
 	}
 }
 

@@ -212,34 +212,40 @@ func TestADeadHostComesBeforeAnEarlierFault(t *testing.T) {
 	}
 }
 
-// TestAnApprovalAnswersTheCall, unless the incident needs an operator again.
+// TestAnApprovalAnswersTheCall, unless an operator is still needed.
 func TestAnApprovalAnswersTheCall(t *testing.T) {
 	t.Parallel()
-	const call = "SQLServerUnreachable"
-	const answered = "Approved by ada: the recovery of MSSQLSERVER on SQL01."
-	const asks = "Recovery waits for your approval."
+	const (
+		asks     = "SQL01 is down. Recovery waits for your approval. Act now."
+		answered = "SQL01 is down. Recovery was approved by ada."
+		other    = "SQL01 is down. Recovery is blocked. Act now."
+	)
 	for name, tt := range map[string]struct {
-		alert   string
-		phase   incident.Phase
-		ago     time.Duration
-		refused string
-		want    string
+		phase         incident.Phase
+		approval      incident.Approval
+		secondPlan    bool
+		summary, want string
 	}{
-		"the checks run again":      {call, incident.Confirming, time.Second, "", answered},
-		"the plan runs":             {call, incident.Acting, time.Second, "", answered},
-		"the plan has failed":       {call, incident.Escalated, time.Second, "", asks},
-		"another plan is offered":   {call, incident.Proposed, time.Second, "", asks},
-		"the approval was refused":  {call, incident.Confirming, time.Second, "stale", asks},
-		"the call came afterwards":  {call, incident.Confirming, 2 * time.Minute, "", asks},
-		"the alert about the fault": {"SQLServerDown", incident.Acting, time.Second, "", asks},
+		"the checks run again":     {phase: incident.Confirming, summary: asks, want: answered},
+		"the plan runs":            {phase: incident.Acting, summary: asks, want: answered},
+		"the plan has failed":      {phase: incident.Escalated, summary: asks, want: asks},
+		"the next plan is offered": {phase: incident.Proposed, summary: asks, want: asks},
+		"the VM has a second plan": {phase: incident.Acting, secondPlan: true, summary: asks, want: asks},
+		"the approval was refused": {phase: incident.Confirming, approval: incident.Approval{Refused: "stale"}, summary: asks, want: asks},
+		"the approval has expired": {phase: incident.Confirming, approval: incident.Approval{Void: "expired"}, summary: asks, want: asks},
+		"a call for another cause": {phase: incident.Acting, summary: other, want: other},
 	} {
 		w := healthy()
-		w.breaks("SQL01", "MSSQLSERVER", evidence.Service, tt.phase, func(i *incident.Incident) {
-			i.Approvals = []incident.Approval{{Approval: guard.Approval{By: "ada", At: now.Add(-tt.ago)}, Refused: tt.refused}}
+		tt.approval.Approval = guard.Approval{By: "ada", At: now}
+		w.breaks("SQL01", evidence.NoInstance, evidence.Guest, tt.phase, func(i *incident.Incident) {
+			i.Approvals = []incident.Approval{tt.approval}
+			i.OpenedAt = now
 		})
+		if tt.secondPlan {
+			w.breaks("SQL01", "MSSQLSERVER", evidence.Service, incident.Proposed)
+		}
 		alert := overview.Alert{
-			VM: evidence.VM{Cluster: "hv-cl1", Name: "SQL01"}, Instance: "MSSQLSERVER", Name: tt.alert, Recovery: tt.alert != call,
-			Summary: asks, Since: now.Add(-time.Minute),
+			VM: evidence.VM{Cluster: "hv-cl1", Name: "SQL01"}, Instance: "MSSQLSERVER", Name: "SQLServerUnreachable", Summary: tt.summary,
 		}
 		compared := (&overview.Alerts{At: now, Firing: []overview.Alert{alert}}).Compared(w.State, now)
 		if got := compared.Firing[0]; got.Summary != tt.want || got.Over {
