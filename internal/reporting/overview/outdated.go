@@ -77,6 +77,7 @@ func (a *Alert) noteApproval(all []incident.Incident, now time.Time) {
 		}
 	}
 	if approver != "" {
+		whatIsBroken = strings.Replace(whatIsBroken, " needs you", "", 1)
 		a.Summary = whatIsBroken + "Recovery was approved by " + approver + "."
 		a.Description = "No need to act now. The incident shows what Hypervigil does next."
 	}

@@ -219,6 +219,9 @@ func TestAnApprovalAnswersTheCall(t *testing.T) {
 		asks     = "SQL01 is down. Recovery waits for your approval. Act now."
 		answered = "SQL01 is down. Recovery was approved by ada."
 		other    = "SQL01 is down. Recovery is blocked. Act now."
+
+		calls        = "SQL01 needs you: SQL Server hangs. Recovery waits for your approval. Act now."
+		callAnswered = "SQL01: SQL Server hangs. Recovery was approved by ada."
 	)
 	for name, tt := range map[string]struct {
 		phase         incident.Phase
@@ -233,6 +236,7 @@ func TestAnApprovalAnswersTheCall(t *testing.T) {
 		"the VM has a second plan": {phase: incident.Acting, secondPlan: true, summary: asks, want: asks},
 		"the approval was refused": {phase: incident.Confirming, approval: incident.Approval{Refused: "stale"}, summary: asks, want: asks},
 		"the approval has expired": {phase: incident.Confirming, approval: incident.Approval{Void: "expired"}, summary: asks, want: asks},
+		"the alert says needs you": {phase: incident.Acting, summary: calls, want: callAnswered},
 		"a call for another cause": {phase: incident.Acting, summary: other, want: other},
 	} {
 		w := healthy()
