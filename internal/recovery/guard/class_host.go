@@ -14,7 +14,7 @@ func hostClass() FaultClass {
 		Fault:    evidence.Host,
 		Symptom:  "node down",
 		Title:    "The node of %s is down",
-		Past:     "The node of %s was down",
+		Past:     "The node of %s went down",
 		Fails:    "the node fails",
 		Shared:   SharedByLostNode,
 		Several:  "Node %[3]s of %[2]s is down: %[1]s affected",

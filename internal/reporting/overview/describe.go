@@ -221,7 +221,7 @@ func Title(s *incident.State, i *incident.Incident) string {
 	case outcomeOf(i) == returning:
 		return i.VM.Name + " is not back yet"
 	case c.NodeLost && i.OwnerBefore != "" && faultOver(i):
-		return fmt.Sprintf("Node %s was down: %s affected", i.OwnerBefore, i.VM.Name)
+		return fmt.Sprintf("Node %s went down: %s affected", i.OwnerBefore, i.VM.Name) // it may still be down
 	case c.NodeLost && i.OwnerBefore != "":
 		return fmt.Sprintf("Node %s is down: %s affected", i.OwnerBefore, i.VM.Name)
 	}

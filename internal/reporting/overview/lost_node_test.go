@@ -49,3 +49,18 @@ func TestTheStormOfOneLostNodeNeedsNoOperator(t *testing.T) {
 		}
 	}
 }
+
+// TestARecoveredVMDoesNotMeanThatItsNodeIsBack: the cluster starts the VM on another node, so the lost one may still be down.
+func TestARecoveredVMDoesNotMeanThatItsNodeIsBack(t *testing.T) {
+	t.Parallel()
+	recovered := &incident.Incident{
+		Subject:     evidence.Subject{VM: evidence.VM{Cluster: "hv-cl1", Name: "SQL01"}, Fault: evidence.Host},
+		Phase:       incident.Healed,
+		ClosedAt:    now,
+		OwnerBefore: "HV1",
+	}
+	const want = "Node HV1 went down: SQL01 affected"
+	if got := overview.Title(healthy().State, recovered); got != want {
+		t.Errorf("title = %q, want %q", got, want)
+	}
+}
