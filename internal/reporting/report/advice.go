@@ -233,7 +233,7 @@ func (a *Advice) conclude() {
 		parts = []string{"It happened, but did not show whether an action of Hypervigil helps."}
 	default:
 		a.Verdict = NoEvidence
-		parts = []string{"The month had no such event."}
+		parts = []string{"Hypervigil saw no such event."}
 	}
 	a.Reason = strings.Join(parts, " ")
 }

@@ -16,7 +16,8 @@ const (
 	NoteSimulated = "Simulated: the lab has made up at least a part of this month. It says nothing about a real SQL Server."
 	NoteAdvice    = "\"Allow\": Hypervigil repairs this by itself. \"Ask first\": it waits for an operator's approval. " +
 		"The advice follows from this month alone, and changes nothing by itself."
-	NoteEvents = "\"After\" counts from the beginning of the outage. Savings are estimates: they assume that the first action helps, " +
+	NoteEvents = "\"After\" counts from the beginning of the outage. " +
+		"Where Hypervigil did not act, savings are estimates: they assume that the first action helps, " +
 		"and takes 2 min for a service or 7 min for a whole machine. If somebody repaired it faster, only Hypervigil's head start is given."
 
 	noteAvailability = "\"Available\" is the share of the counted time in which it answered. " +
