@@ -241,7 +241,7 @@
   after: 30s
   changes:
     mssql_databases:
-      - "mssql_ag_listener_ip_state{ag=AG1,ip=10.0.1.200,listener=ag1-listener} offline"
+      - "mssql_ag_listener_ip_state{ag=AG1,ip=127.0.1.200,listener=ag1-listener} offline"
   unlike: >-
     The group has a primary. A listener in several subnets always has addresses that are offline.
 

@@ -87,7 +87,7 @@ func availabilityGroup(m *model.Model, g *model.Availability, self string) sqlen
 		address = 0
 	}
 	listener := strings.ToLower(g.Name) + "-listener"
-	out.Listeners = []sqlengine.Listener{{ID: g.Name, Name: listener, IPs: map[string]int64{"10.0.1.200": address}}}
+	out.Listeners = []sqlengine.Listener{{ID: g.Name, Name: listener, IPs: map[string]int64{sharedNetwork + ".1.200": address}}}
 	applyShape(&out, g.GroupShape)
 	return out
 }

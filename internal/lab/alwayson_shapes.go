@@ -34,7 +34,7 @@ func applyShape(g *sqlengine.Group, shape model.GroupShape) {
 	}
 	if shape.ReadScale {
 		g.ClusterGroup = ""
-		g.Listeners[0].IPs = map[string]int64{"10.0.1.201": 0} // UNVERIFIED: offline, because no cluster brings it online
+		g.Listeners[0].IPs = map[string]int64{sharedNetwork + ".1.201": 0} // UNVERIFIED: offline, because no cluster brings it online
 	}
 	for n := range g.Replicas {
 		r := &g.Replicas[n]

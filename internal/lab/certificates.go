@@ -64,14 +64,15 @@ func (a *Authority) sign(template *x509.Certificate) (der []byte, key *ecdsa.Pri
 // File is the path of the authority's certificate.
 func (a *Authority) File() string { return a.file }
 
-// Issue creates a server certificate for a host name and loopback addresses.
+// Issue creates a server certificate for a host name and 127.0.0.1. It is not valid for localhost: if discovery reaches one machine by a
+// name, it asks the name server for all the others.
 func (a *Authority) Issue(name string) (*tls.Config, error) {
 	return a.issue(name, time.Now().Add(a.validFor))
 }
 
 func (a *Authority) issue(name string, until time.Time) (*tls.Config, error) {
 	der, key, err := a.sign(&x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, NotAfter: until, DNSNames: []string{name, "localhost"},
+		Subject: pkix.Name{CommonName: name}, NotAfter: until, DNSNames: []string{name},
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	})

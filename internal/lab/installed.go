@@ -49,7 +49,7 @@ func (o Options) ownNetwork() (network string, reservation net.Listener, err err
 
 // listenAddress is where a program of a host or guest listens: on its usual port, if the machine has an address of its own.
 func (l *Lab) listenAddress(machine, port string) string {
-	if l.options.Spec.Network == "" {
+	if !l.options.SQLSetup {
 		return loopback
 	}
 	v := l.model.VM(machine)
@@ -61,7 +61,7 @@ func (l *Lab) listenAddress(machine, port string) string {
 
 // controlAddresses are two addresses outside of the cluster: those of the domain controllers, if machines have addresses of their own.
 func (l *Lab) controlAddresses() []string {
-	if l.options.Spec.Network == "" {
+	if !l.options.SQLSetup {
 		return []string{loopback, loopback}
 	}
 	var out []string

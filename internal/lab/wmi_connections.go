@@ -55,7 +55,7 @@ func (l *Lab) sockets(vm string, s *model.Service) []row {
 	}
 	if s.Server != nil && s.Server.Full() {
 		for n := range backlog { // users who have given up
-			rows = append(rows, socket(&net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1024 + n}, wmi.TCPCloseWait))
+			rows = append(rows, socket(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 3), Port: 1024 + n}, wmi.TCPCloseWait))
 		}
 	}
 	return rows

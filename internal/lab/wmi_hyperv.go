@@ -203,7 +203,7 @@ func exchange(m *model.Model, v *model.VM) row {
 		items = []string{
 			exchangeItem("FullyQualifiedDomainName", reportedName(m, v)),
 			exchangeItem("NetworkAddressIPv4", v.Address+";127.0.0.1"),
-			exchangeItem("NetworkAddressIPv6", "fe80::1%4;::1"),
+			exchangeItem("NetworkAddressIPv6", "::1"),
 			exchangeItem("OSName", system),
 		}
 	}

@@ -87,7 +87,7 @@ func (f *fake) add(n int, vm *fakeVM) {
 	}
 	full := vm.computer + ".corp.example"
 	if vm.report.Empty() && !vm.report.On {
-		vm.report = wmi.GuestReport{On: true, FQDN: full, OS: "Windows Server 2022 Standard", Addresses: []string{vm.address}}
+		vm.report = wmi.GuestReport{On: true, FQDN: full, OS: "Windows Server 2022 Standard", Addresses: []string{vm.address, "fe80::1%4"}}
 	}
 	if _, ok := f.dns[full]; !ok {
 		f.dns[full] = vm.address
