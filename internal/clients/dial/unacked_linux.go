@@ -7,7 +7,8 @@ import "golang.org/x/sys/unix"
 func unacknowledged(c *Conn) bool {
 	raw, err := c.SyscallConn()
 	if err != nil {
-		return false
+		inMemory, ok := c.Conn.(interface{ Unacknowledged() bool }) // see Divert
+		return ok && inMemory.Unacknowledged()
 	}
 	silent := false
 	err = raw.Control(func(fd uintptr) {

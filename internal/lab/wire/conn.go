@@ -140,8 +140,11 @@ func (c *conn) freeze(silent bool) {
 	}
 	c.frozen = true
 	// Neither can fail on an open socket of ours; where the filter is not known, Set said so before.
-	if tcp, ok := c.tcp.(*net.TCPConn); ok {
+	switch tcp := c.tcp.(type) {
+	case *net.TCPConn:
 		_ = silence(tcp, silent)
+	case *end:
+		tcp.silence(silent)
 	}
 	_ = c.tcp.SetDeadline(past)
 	c.mu.Unlock()

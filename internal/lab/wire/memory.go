@@ -18,6 +18,8 @@ import (
 type Memory struct {
 	// Local are the addresses of the machine in which the clients run. Set it before they start.
 	Local []netip.Addr
+	// TCPInfo lets clients see that their data is not acknowledged, as on Linux. Without it they see as little as on Windows.
+	TCPInfo bool
 
 	mu     sync.Mutex
 	ports  map[portKey]*Port
@@ -121,6 +123,7 @@ func (m *Memory) DialContext(ctx context.Context, network, address string) (net.
 		case !b.drops():
 			client, server := newEnds(p.Addr())
 			client.addr = m.clientAddress()
+			client.tcpInfo = m.TCPInfo
 			p.admit(server)
 			return client, nil
 		}
@@ -140,14 +143,17 @@ func (m *Memory) clientAddress() net.Addr {
 
 // end is one end of a connection in memory. Unlike with net.Pipe, a write never waits for the reader: both sides of TLS may write at once.
 type end struct {
-	peer *end
-	addr net.Addr
+	peer    *end
+	addr    net.Addr
+	tcpInfo bool
 
 	changed                *sync.Cond // of both ends; its lock guards the rest
 	unread                 bytes.Buffer
 	closed, resets         bool
 	readsUntil, writeUntil time.Time
 	timer                  *time.Timer // ends a read at its deadline
+	silent                 bool        // it acknowledges nothing
+	lostAt                 time.Time   // when it first got data while it was silent
 }
 
 func newEnds(addr net.Addr) (client, server *end) {
@@ -194,8 +200,32 @@ func (e *end) Write(b []byte) (n int, err error) {
 		if err = e.failure("write", e.writeUntil); err == nil {
 			n, err = e.peer.unread.Write(b)
 		}
+		if e.peer.silent && e.peer.lostAt.IsZero() {
+			e.peer.lostAt = time.Now()
+		}
 	})
 	return n, err
+}
+
+// silence stops or resumes the acknowledgements.
+func (e *end) silence(on bool) {
+	e.change(func() {
+		e.silent = on
+		if !on {
+			e.lostAt = time.Time{}
+		}
+	})
+}
+
+// Unacknowledged reports whether the end has had to send data again, for the package dial.
+func (e *end) Unacknowledged() bool {
+	const firstRetransmission = 200 * time.Millisecond // TCP_RTO_MIN of Linux
+	e.changed.L.Lock()
+	defer e.changed.L.Unlock()
+	if !e.tcpInfo || e.peer.lostAt.IsZero() {
+		return false
+	}
+	return time.Since(e.peer.lostAt) >= firstRetransmission
 }
 
 func (e *end) change(do func()) {
