@@ -7,6 +7,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-kit/log"
@@ -15,7 +16,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/tdsserver"
 	"github.com/hypervigil/hypervigil/internal/lab/wire"
-	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // admin returns an Admin for the fixture's address or another one.
@@ -45,8 +46,7 @@ func holding(at tdsserver.Stage) func(context.Context, tdsserver.Stage) error {
 }
 
 func TestWhatBecomesOfADedicatedAdministratorConnection(t *testing.T) {
-	t.Parallel()
-	closed := servetest.Port(t, wire.Refusing)
+	closed := virtual.Port(t, wire.Refusing)
 	number := func(n int32) server {
 		return server{handler: handler{login: func(context.Context, tdsserver.Login) *tdsserver.Error {
 			return &tdsserver.Error{Number: n, Class: 14, Message: "no"}
@@ -69,14 +69,12 @@ func TestWhatBecomesOfADedicatedAdministratorConnection(t *testing.T) {
 		"its name is unknown":     {server{}, "no-such-host.invalid:1434", AdminUnknown, dial.DNS},
 		"no way leads there":      {server{}, "127.255.255.255:1434", AdminUnknown, dial.Unreachable},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			a := start(t, tt.server).admin(t, tt.address, "SALES")
-			timeout := time.Minute // for a busy machine
-			if tt.state == AdminSilent {
-				timeout = 2 * time.Second
-			}
-			got := a.QueryAdmin(within(t, timeout))
+		run := virtual.Run
+		if tt.address != "" { // only the system has these errors
+			run = func(t *testing.T, name string, f func(*testing.T)) { t.Run(name, f) }
+		}
+		run(t, name, func(t *testing.T) {
+			got := start(t, tt.server).admin(t, tt.address, "SALES").QueryAdmin(within(t, 30*time.Second))
 			if got.State != tt.state || got.Reason != tt.reason || (got.Err != nil) != (tt.reason != dial.Answered) {
 				t.Errorf("QueryAdmin = %+v, want state %d and reason %q", got, tt.state, tt.reason)
 			}
@@ -89,50 +87,48 @@ func TestWhatBecomesOfADedicatedAdministratorConnection(t *testing.T) {
 
 // TestTheOneConnectionIsGivenBack: an administrator or our next attempt may need it at once.
 func TestTheOneConnectionIsGivenBack(t *testing.T) {
-	t.Parallel()
-	f := start(t, server{dedicated: true})
-	ours, another := f.admin(t, "", "SALES"), f.admin(t, "", "SALES")
-	for i := range 5 {
-		for _, a := range []*Admin{ours, another} {
-			// SQL Server notices a moment later that we closed the connection.
-			got := AdminAnswer{State: AdminTaken}
-			for ctx := within(t, 10*time.Second); got.State == AdminTaken && ctx.Err() == nil; {
-				got = a.QueryAdmin(ctx)
-			}
-			if got.State != AdminAnswers {
-				t.Fatalf("attempt %d: %+v, want an answer", i, got)
+	virtual.Test(t, func(t *testing.T) {
+		f := start(t, server{dedicated: true})
+		ours, another := f.admin(t, "", "SALES"), f.admin(t, "", "SALES")
+		for i := range 5 {
+			for _, a := range []*Admin{ours, another} {
+				synctest.Wait() // SQL Server notices that we closed the connection
+				if got := a.QueryAdmin(within(t, 10*time.Second)); got.State != AdminAnswers {
+					t.Fatalf("attempt %d: %+v, want an answer", i, got)
+				}
 			}
 		}
-	}
+	})
 }
 
 // TestOurAttemptsWaitForEachOther: otherwise they would block each other.
 func TestOurAttemptsWaitForEachOther(t *testing.T) {
-	t.Parallel()
-	release := make(chan struct{})
-	asked := make(chan struct{}, 2)
-	f := start(t, server{dedicated: true, handler: handler{login: func(ctx context.Context, _ tdsserver.Login) *tdsserver.Error {
-		asked <- struct{}{}
-		select {
-		case <-release:
-		case <-ctx.Done():
+	virtual.Test(t, func(t *testing.T) {
+		release := make(chan struct{})
+		asked := make(chan struct{}, 2)
+		f := start(t, server{dedicated: true, handler: handler{login: func(ctx context.Context, _ tdsserver.Login) *tdsserver.Error {
+			asked <- struct{}{}
+			select {
+			case <-release:
+			case <-ctx.Done():
+			}
+			return nil
+		}}})
+		a := f.admin(t, "", "SALES")
+		first := make(chan AdminAnswer, 1)
+		go func() { first <- a.QueryAdmin(within(t, time.Minute)) }()
+		<-asked
+		if got := a.QueryAdmin(within(t, 50*time.Millisecond)); got.State != AdminUnknown || !errors.Is(got.Err, context.DeadlineExceeded) {
+			t.Errorf("a second attempt during the first: %+v, want that it waits for its turn", got)
 		}
-		return nil
-	}}})
-	a := f.admin(t, "", "SALES")
-	first := make(chan AdminAnswer, 1)
-	go func() { first <- a.QueryAdmin(within(t, time.Minute)) }()
-	<-asked
-	if got := a.QueryAdmin(within(t, 50*time.Millisecond)); got.State != AdminUnknown || !errors.Is(got.Err, context.DeadlineExceeded) {
-		t.Errorf("a second attempt during the first: %+v, want that it waits for its turn", got)
-	}
-	close(release)
-	if got := <-first; got.State != AdminAnswers {
-		t.Errorf("the first attempt: %+v", got)
-	}
-	if len(asked) != 0 {
-		t.Error("both attempts logged in")
-	}
+		close(release)
+		if got := <-first; got.State != AdminAnswers {
+			t.Errorf("the first attempt: %+v", got)
+		}
+		if len(asked) != 0 {
+			t.Error("both attempts logged in")
+		}
+	})
 }
 
 // port returns the port of the fixture.
@@ -148,7 +144,7 @@ func (f fixture) port(t *testing.T) int {
 // answering is a SQL Server Browser that sends the answers in turn and then repeats the last one. asked returns the questions.
 func answering(t *testing.T, answers ...[]byte) (port string, asked <-chan string) {
 	t.Helper()
-	c, err := net.ListenPacket("udp", "127.0.0.1:0")
+	c, err := listenUDP()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -176,27 +172,28 @@ func answering(t *testing.T, answers ...[]byte) (port string, asked <-chan strin
 }
 
 func TestSQLServerBrowserKnowsThePort(t *testing.T) {
-	t.Parallel()
-	f := start(t, server{dedicated: true})
-	number := f.port(t)
-	a := f.admin(t, "127.0.0.1", "SALES")
-	var asked <-chan string
-	// Before its restart, SQL Server had another port, which is closed now.
-	a.browser.port, asked = answering(t, []byte{5, 6, 0, 1, 1, 0}, []byte{5, 6, 0, 1, byte(number), byte(number >> 8)})
-	if got := a.QueryAdmin(within(t, 5*time.Second)); got.State != AdminRefused {
-		t.Errorf("at the old port: %+v, want refused", got)
-	}
-	if got := a.QueryAdmin(within(t, 5*time.Second)); got.State != AdminAnswers {
-		t.Errorf("at the new port: %+v, want an answer", got)
-	}
-	if got, want := <-asked, hex.EncodeToString([]byte("\x0f\x01SALES\x00")); got != want {
-		t.Errorf("the Browser was asked %s, want %s", got, want)
-	}
-	silent := f.admin(t, "127.0.0.1", "SALES")
-	silent.browser.port, _ = answering(t, nil)
-	if got := silent.QueryAdmin(within(t, 50*time.Millisecond)); got.State != AdminUnknown || got.Reason != dial.Other || !errors.Is(got.Err, context.DeadlineExceeded) {
-		t.Errorf("without an answer of the Browser's: %+v, want that nothing is known", got)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		f := start(t, server{dedicated: true})
+		number := f.port(t)
+		a := f.admin(t, "127.0.0.1", "SALES")
+		var asked <-chan string
+		// Before its restart, SQL Server had another port, which is closed now.
+		a.browser.port, asked = answering(t, []byte{5, 6, 0, 1, 1, 0}, []byte{5, 6, 0, 1, byte(number), byte(number >> 8)})
+		if got := a.QueryAdmin(within(t, 5*time.Second)); got.State != AdminRefused {
+			t.Errorf("at the old port: %+v, want refused", got)
+		}
+		if got := a.QueryAdmin(within(t, 5*time.Second)); got.State != AdminAnswers {
+			t.Errorf("at the new port: %+v, want an answer", got)
+		}
+		if got, want := <-asked, hex.EncodeToString([]byte("\x0f\x01SALES\x00")); got != want {
+			t.Errorf("the Browser was asked %s, want %s", got, want)
+		}
+		silent := f.admin(t, "127.0.0.1", "SALES")
+		silent.browser.port, _ = answering(t, nil)
+		if got := silent.QueryAdmin(within(t, 50*time.Millisecond)); got.State != AdminUnknown || got.Reason != dial.Other || !errors.Is(got.Err, context.DeadlineExceeded) {
+			t.Errorf("without an answer of the Browser's: %+v, want that nothing is known", got)
+		}
+	})
 }
 
 // TestADefaultInstanceHasAPortAsARule, unless another program used it when SQL Server started.
@@ -206,7 +203,7 @@ func TestADefaultInstanceHasAPortAsARule(t *testing.T) {
 	if a := f.admin(t, "sql01.corp.example", "MSSQLSERVER"); a.fixedPort == nil || a.fixedPort.address != "sql01.corp.example:1434" {
 		t.Errorf("a default instance is asked at %+v, want the port 1434", a.fixedPort)
 	}
-	closed := servetest.Port(t, wire.Refusing)
+	closed := virtual.Port(t, wire.Refusing)
 	number := f.port(t)
 	for name, tt := range map[string]struct {
 		answer []byte

@@ -14,6 +14,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/sqlengine"
 	"github.com/hypervigil/hypervigil/internal/lab/tdsserver"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // shop adds a database whose name needs quoting, in a guest with a time zone ahead of UTC.
@@ -117,7 +118,6 @@ func TestDatabaseReport(t *testing.T) {
 
 // TestDatabaseReportCutShort: a statement that hangs, or whose connection is closed, does not affect earlier results.
 func TestDatabaseReportCutShort(t *testing.T) {
-	t.Parallel()
 	for _, tt := range []struct {
 		name   string
 		answer func(context.Context) tdsserver.Response
@@ -129,8 +129,7 @@ func TestDatabaseReportCutShort(t *testing.T) {
 			return tdsserver.Fail(&tdsserver.Error{Number: 9001, Class: 21, State: 1, Message: "The log is not available."})
 		}, "read the use of the logs: other"},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, tt.name, func(t *testing.T) {
 			m := &model{more: shop}
 			engine, err := sqlengine.New(m)
 			if err != nil {

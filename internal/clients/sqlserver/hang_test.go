@@ -15,8 +15,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/tdsserver"
 	"github.com/hypervigil/hypervigil/internal/lab/wire"
-	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // deadline is the time for a probe of a hanging server, and lateness how much longer it may take.
@@ -25,46 +25,20 @@ const (
 	lateness = 100 * time.Millisecond
 )
 
-// tries is how often a test of time may be repeated. A busy computer can make an answer late, or leave a phase unreached. A bug in the
-// prober shows each time.
-const tries = 10
-
-// wantHang probes a hanging server, and checks the time, the result and what is left behind. It calls before ahead of each try.
-func wantHang(t *testing.T, p *Prober, reason dial.Reason, phase dial.Phase, before ...func()) {
+// wantHang probes a hanging server in virtual time, and checks the time, the result and what is left behind.
+func wantHang(t *testing.T, p *Prober, reason dial.Reason, phase dial.Phase) {
 	t.Helper()
-	timeout := deadline
-	if phase == dial.PhaseLogin || phase == dial.PhaseQuery || p.strict && phase == dial.PhasePrelogin {
-		timeout = time.Second // the TLS handshake must be complete by then
-	}
-	var problem error
-	for range tries {
-		for _, f := range before {
-			f()
-		}
-		problem = hangs(t, p, timeout, reason, phase)
-		wantNothingLeft(t, p)
-		if problem == nil {
-			return
-		}
-	}
-	t.Error(problem)
-}
-
-// hangs makes one try and returns what was wrong.
-func hangs(t *testing.T, p *Prober, timeout time.Duration, reason dial.Reason, phase dial.Phase) error {
-	t.Helper()
-	ctx := within(t, timeout)
-	stop := servetest.Late(ctx)
-	got := p.Availability(ctx)
-	switch late := stop(); {
+	began := time.Now()
+	got := p.Availability(within(t, deadline))
+	switch late := time.Since(began) - deadline; {
 	case late > lateness:
-		return fmt.Errorf("returned %v after its deadline, at most %v are allowed", late, lateness)
+		t.Errorf("returned %v after its deadline, at most %v are allowed", late, lateness)
 	case got.Up || got.Reason != reason || got.Phase != phase:
-		return fmt.Errorf("up %v, reason %q, phase %v, want reason %q in phase %v: %w", got.Up, got.Reason, got.Phase, reason, phase, got.Err)
+		t.Errorf("up %v, reason %q, phase %v, want reason %q in phase %v: %v", got.Up, got.Reason, got.Phase, reason, phase, got.Err)
 	case !errors.Is(got.Err, context.DeadlineExceeded):
-		return fmt.Errorf("error is %w, want one of the deadline", got.Err)
+		t.Errorf("error is %v, want one of the deadline", got.Err)
 	}
-	return nil
+	wantNothingLeft(t, p)
 }
 
 // wantNothingLeft waits until the driver has ended. On a busy computer it notices its closed connection a moment after the call has
@@ -80,7 +54,6 @@ func wantNothingLeft(t *testing.T, p *Prober) {
 
 // TestHungStages stops the server at each point of a connection, in each mode.
 func TestHungStages(t *testing.T) {
-	t.Parallel()
 	for _, tt := range []struct {
 		stage   tdsserver.Stage
 		encrypt config.Encryption
@@ -100,8 +73,7 @@ func TestHungStages(t *testing.T) {
 		{tdsserver.LoginRead, config.Strict, dial.LoginTimeout, dial.PhaseLogin},
 	} {
 		for _, tls12 := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%v %s tls12=%v", tt.stage, tt.encrypt, tls12), func(t *testing.T) {
-				t.Parallel()
+			virtual.Run(t, fmt.Sprintf("%v %s tls12=%v", tt.stage, tt.encrypt, tls12), func(t *testing.T) {
 				f := start(t, server{tls12: tls12, stage: func(ctx context.Context, s tdsserver.Stage) error {
 					if s != tt.stage {
 						return nil
@@ -117,11 +89,9 @@ func TestHungStages(t *testing.T) {
 
 // TestHungQuery has a statement that never ends and ignores attentions.
 func TestHungQuery(t *testing.T) {
-	t.Parallel()
 	for _, encrypt := range []config.Encryption{config.Optional, config.Mandatory, config.Strict} {
-		t.Run(string(encrypt), func(t *testing.T) {
-			t.Parallel()
-			hungUp, release := make(chan struct{}, tries), make(chan struct{})
+		virtual.Run(t, string(encrypt), func(t *testing.T) {
+			hungUp, release := make(chan struct{}, 1), make(chan struct{})
 			f := start(t, server{handler: handler{query: func(ctx context.Context, _ *tdsserver.Session, _ tdsserver.Request) tdsserver.Response {
 				go func() { <-ctx.Done(); hungUp <- struct{}{} }()
 				<-release
@@ -138,29 +108,29 @@ func TestHungQuery(t *testing.T) {
 
 // TestSilentPortTakesLittleTime: a caller who waits long for a login gives up a port that accepts no connection much earlier.
 func TestSilentPortTakesLittleTime(t *testing.T) {
-	t.Parallel()
-	port := servetest.Port(t, wire.Answering)
-	p := start(t, server{listener: port}).prober(t, config.Strict)
-	if a := p.AvailabilityWithin(within(t, time.Minute), 30*time.Second); !a.Up {
-		t.Fatalf("a port that accepts: %v", a.Err)
-	}
-	if err := port.Set(wire.Unanswered); errors.Is(err, errors.ErrUnsupported) {
-		t.Skip(err)
-	} else if err != nil {
-		t.Fatal(err)
-	}
-	began := time.Now()
-	if a := p.AvailabilityWithin(within(t, time.Minute), 100*time.Millisecond); a.Reason != dial.TCPTimeout {
-		t.Errorf("reason = %s, want %s: %v", a.Reason, dial.TCPTimeout, a.Err)
-	}
-	if took := time.Since(began); took > 30*time.Second {
-		t.Errorf("it took %s", took)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		port := virtual.Port(t, wire.Answering)
+		p := start(t, server{listener: port}).prober(t, config.Strict)
+		if a := p.AvailabilityWithin(within(t, time.Minute), 30*time.Second); !a.Up {
+			t.Fatalf("a port that accepts: %v", a.Err)
+		}
+		if err := port.Set(wire.Unanswered); errors.Is(err, errors.ErrUnsupported) {
+			t.Skip(err)
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		if a := p.AvailabilityWithin(within(t, time.Minute), 100*time.Millisecond); a.Reason != dial.TCPTimeout {
+			t.Errorf("reason = %s, want %s: %v", a.Reason, dial.TCPTimeout, a.Err)
+		}
+		if took := time.Since(began); took > 30*time.Second {
+			t.Errorf("it took %s", took)
+		}
+	})
 }
 
 // TestHungWire has a computer that hangs or disappears, before the connection and during a statement.
 func TestHungWire(t *testing.T) {
-	t.Parallel()
 	for _, tt := range []struct {
 		behaviour wire.Behaviour
 		during    bool // a statement
@@ -175,12 +145,8 @@ func TestHungWire(t *testing.T) {
 		{wire.Hung, true, config.Strict, dial.QueryTimeout, dial.PhaseQuery},
 		{wire.Unanswered, true, config.Mandatory, dial.QueryTimeout, dial.PhaseQuery},
 	} {
-		t.Run(fmt.Sprintf("%v during=%v %s", tt.behaviour, tt.during, tt.encrypt), func(t *testing.T) {
-			t.Parallel()
-			if tt.behaviour == wire.Unanswered {
-				ostest.NeedDeadPorts(t)
-			}
-			port := servetest.Port(t, wire.Answering)
+		virtual.Run(t, fmt.Sprintf("%v during=%v %s", tt.behaviour, tt.during, tt.encrypt), func(t *testing.T) {
+			port := virtual.Port(t, wire.Answering)
 			set := func(b wire.Behaviour) {
 				if err := port.Set(b); err != nil {
 					t.Error(err)
@@ -192,14 +158,10 @@ func TestHungWire(t *testing.T) {
 					set(tt.behaviour)
 					return tdsserver.Response{}
 				}
+			} else {
+				set(tt.behaviour)
 			}
-			wantHang(t, start(t, s).prober(t, tt.encrypt), tt.reason, tt.phase, func() {
-				if tt.during {
-					set(wire.Answering)
-				} else {
-					set(tt.behaviour)
-				}
-			})
+			wantHang(t, start(t, s).prober(t, tt.encrypt), tt.reason, tt.phase)
 		})
 	}
 }
@@ -242,7 +204,6 @@ func (c *slowConn) Close() error {
 
 // TestTrickle sends bytes so slowly that each read is in time, but the whole answer never is.
 func TestTrickle(t *testing.T) {
-	t.Parallel()
 	for encrypt, want := range map[config.Encryption]struct {
 		reason dial.Reason
 		phase  dial.Phase
@@ -250,8 +211,7 @@ func TestTrickle(t *testing.T) {
 		config.Strict:    {dial.TLSTimeout, dial.PhaseTLS},
 		config.Mandatory: {dial.LoginTimeout, dial.PhasePrelogin},
 	} {
-		t.Run(string(encrypt), func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, string(encrypt), func(t *testing.T) {
 			f := start(t, server{listener: slow{listen(t)}})
 			wantHang(t, f.prober(t, encrypt), want.reason, want.phase)
 		})
@@ -260,25 +220,26 @@ func TestTrickle(t *testing.T) {
 
 // TestSilence has a peer that accepts everything and never answers. The connection must be closed.
 func TestSilence(t *testing.T) {
-	t.Parallel()
-	for _, encrypt := range []config.Encryption{config.Strict, config.Mandatory} {
-		l := listen(t)
-		closed := make(chan error, 1)
-		go func() {
-			c, err := l.Accept()
-			if err == nil {
-				defer c.Close()
-				_, err = io.Copy(io.Discard, c)
+	virtual.Test(t, func(t *testing.T) {
+		for _, encrypt := range []config.Encryption{config.Strict, config.Mandatory} {
+			l := listen(t)
+			closed := make(chan error, 1)
+			go func() {
+				c, err := l.Accept()
+				if err == nil {
+					defer c.Close()
+					_, err = io.Copy(io.Discard, c)
+				}
+				closed <- err
+			}()
+			p := fixture{addr: l.Addr().String()}.prober(t, encrypt)
+			ctx := within(t, deadline)
+			if _, err := p.Databases(ctx); !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("databases = %v, want the deadline", err)
 			}
-			closed <- err
-		}()
-		p := fixture{addr: l.Addr().String()}.prober(t, encrypt)
-		ctx := within(t, deadline)
-		if _, err := p.Databases(ctx); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("databases = %v, want the deadline", err)
+			<-closed
 		}
-		<-closed
-	}
+	})
 }
 
 // TestCancelled: a canceled probe shows nothing about the server.
@@ -352,31 +313,29 @@ func TestHungUp(t *testing.T) {
 
 // TestASettingThatIsTooNewIsNoHang: versions before 2022 do not answer TDS 8.0, but TDS 7.4. A hanging server answers neither.
 func TestASettingThatIsTooNewIsNoHang(t *testing.T) {
-	t.Parallel()
-	if testing.Short() {
-		t.Skip("it waits for several seconds")
-	}
-	old := start(t, server{version: "15.0.4335.1"})
-	p := old.prober(t, config.Strict)
-	if got := p.Availability(within(t, 5*time.Second)); got.Up || got.Reason != dial.TLS || !strings.Contains(got.Err.Error(), "set encrypt: mandatory") {
-		t.Errorf("SQL Server 2019 with encrypt: strict: %+v, want reason tls and what to set", got)
-	}
-	wantNothingLeft(t, p)
-	if got := old.prober(t, config.Mandatory).Availability(within(t, 10*time.Second)); !got.Up {
-		t.Errorf("SQL Server 2019 with encrypt: mandatory: %+v", got)
-	}
-	port := servetest.Port(t, wire.Hung)
-	hung := fixture{addr: port.Addr().String()}.prober(t, config.Strict)
-	if got := hung.Availability(within(t, 2*time.Second)); got.Reason != dial.TLSTimeout {
-		t.Errorf("a SQL Server that hangs: %+v, want reason tls_timeout", got)
-	}
-	wantNothingLeft(t, hung)
+	virtual.Test(t, func(t *testing.T) {
+		old := start(t, server{version: "15.0.4335.1"})
+		p := old.prober(t, config.Strict)
+		if got := p.Availability(within(t, 5*time.Second)); got.Up || got.Reason != dial.TLS || !strings.Contains(got.Err.Error(), "set encrypt: mandatory") {
+			t.Errorf("SQL Server 2019 with encrypt: strict: %+v, want reason tls and what to set", got)
+		}
+		wantNothingLeft(t, p)
+		if got := old.prober(t, config.Mandatory).Availability(within(t, 10*time.Second)); !got.Up {
+			t.Errorf("SQL Server 2019 with encrypt: mandatory: %+v", got)
+		}
+		port := virtual.Port(t, wire.Hung)
+		hung := fixture{addr: port.Addr().String()}.prober(t, config.Strict)
+		if got := hung.Availability(within(t, 2*time.Second)); got.Reason != dial.TLSTimeout {
+			t.Errorf("a SQL Server that hangs: %+v, want reason tls_timeout", got)
+		}
+		wantNothingLeft(t, hung)
+	})
 }
 
 // TestConnect checks a port as the receiver's check of all instances does.
 func TestConnect(t *testing.T) {
 	t.Parallel()
-	port := servetest.Port(t, wire.Answering)
+	port := virtual.Port(t, wire.Answering)
 	p := fixture{addr: port.Addr().String()}.prober(t, config.Strict)
 	for behaviour, want := range map[wire.Behaviour]dial.Reason{
 		wire.Answering: dial.Answered, wire.Refusing: dial.Refused, wire.Hung: dial.Answered, wire.Unanswered: dial.TCPTimeout,
@@ -431,39 +390,38 @@ func stick(t *testing.T, p *Prober, release <-chan struct{}) (late time.Duration
 // TestAbandoned: a driver that does not notice its closed connection is left behind and counted until it ends. After several of them, no
 // new attempt begins.
 func TestAbandoned(t *testing.T) {
-	t.Parallel()
-	p := start(t, server{}).prober(t, config.Strict)
-	release := make(chan struct{})
-	free := sync.OnceFunc(func() { close(release) })
-	t.Cleanup(free)
-	soonest := time.Hour // of several tries, because a busy computer makes some of them late
-	for i := range maxAbandoned {
-		soonest = min(soonest, stick(t, p, release))
-		if n := p.Abandoned(); n != i+1 {
-			t.Errorf("%d abandoned, want %d", n, i+1)
+	virtual.Test(t, func(t *testing.T) {
+		p := start(t, server{}).prober(t, config.Strict)
+		release := make(chan struct{})
+		free := sync.OnceFunc(func() { close(release) })
+		t.Cleanup(free)
+		for i := range maxAbandoned {
+			if late := stick(t, p, release); late > lateness {
+				t.Errorf("returned %v after its end, at most %v are allowed", late, lateness)
+			}
+			if n := p.Abandoned(); n != i+1 {
+				t.Errorf("%d abandoned, want %d", n, i+1)
+			}
 		}
-	}
-	if soonest > lateness {
-		t.Errorf("returned %v after its end at best, at most %v are allowed", soonest, lateness)
-	}
-	s := stream(t, p, time.Minute)
-	for range 3 {
-		if a := p.Availability(within(t, time.Minute)); a.Reason != dial.ProviderHung || a.Phase != dial.PhaseNone || a.Up {
-			t.Errorf("with a driver that is stuck: %+v, want reason provider_hung and no attempt", a)
+		s := stream(t, p, time.Minute)
+		for range 3 {
+			if a := p.Availability(within(t, time.Minute)); a.Reason != dial.ProviderHung || a.Phase != dial.PhaseNone || a.Up {
+				t.Errorf("with a driver that is stuck: %+v, want reason provider_hung and no attempt", a)
+			}
+			if v := verdict(s.Health(within(t, time.Minute))); v != "unknown, fresh false, provider_hung" {
+				t.Errorf("verdict of a stream whose driver is stuck = %q", v)
+			}
 		}
-		if v := verdict(s.Health(within(t, time.Minute))); v != "unknown, fresh false, provider_hung" {
-			t.Errorf("verdict of a stream whose driver is stuck = %q", v)
+		if n := p.Abandoned(); n != maxAbandoned {
+			t.Errorf("%d abandoned, want %d and no more", n, maxAbandoned)
 		}
-	}
-	if n := p.Abandoned(); n != maxAbandoned {
-		t.Errorf("%d abandoned, want %d and no more", n, maxAbandoned)
-	}
-	free()
-	wantNothingLeft(t, p)
-	if a := p.Availability(within(t, time.Minute)); !a.Up {
-		t.Errorf("once the driver is back: %v", a.Err)
-	}
-	eventually(t, s, "level 0, fresh true")
+		free()
+		wantNothingLeft(t, p)
+		if a := p.Availability(within(t, time.Minute)); !a.Up {
+			t.Errorf("once the driver is back: %v", a.Err)
+		}
+		eventually(t, s, "level 0, fresh true")
+	})
 }
 
 // interrupted is a context that has ended, but has not yet called its AfterFuncs, as in a process that gets no processor time at that
@@ -488,27 +446,28 @@ func (i interrupted) Err() error {
 // TestNothingIsLeftWhereTheDeadlineIsInterrupted abandons an attempt before its connection is closed. Two goroutines and the connection
 // once stayed for as long as the server was silent.
 func TestNothingIsLeftWhereTheDeadlineIsInterrupted(t *testing.T) {
-	t.Parallel()
-	asked, hungUp := make(chan struct{}), make(chan struct{})
-	f := start(t, server{handler: handler{query: func(ctx context.Context, _ *tdsserver.Session, _ tdsserver.Request) tdsserver.Response {
-		close(asked)
-		<-ctx.Done()
-		close(hungUp)
-		return tdsserver.Response{}
-	}}})
-	p := f.prober(t, config.Strict)
-	ctx := interrupted{t.Context(), make(chan struct{})}
-	go func() {
-		<-asked
-		close(ctx.done)
-	}()
-	if a := p.Availability(ctx); a.Up || a.Reason != dial.QueryTimeout {
-		t.Errorf("Availability = %+v, want a time-out of the query", a)
-	}
-	select {
-	case <-hungUp:
-	case <-time.After(10 * time.Second):
-		t.Error("the connection is still open")
-	}
-	wantNothingLeft(t, p)
+	virtual.Test(t, func(t *testing.T) {
+		asked, hungUp := make(chan struct{}), make(chan struct{})
+		f := start(t, server{handler: handler{query: func(ctx context.Context, _ *tdsserver.Session, _ tdsserver.Request) tdsserver.Response {
+			close(asked)
+			<-ctx.Done()
+			close(hungUp)
+			return tdsserver.Response{}
+		}}})
+		p := f.prober(t, config.Strict)
+		ctx := interrupted{t.Context(), make(chan struct{})}
+		go func() {
+			<-asked
+			close(ctx.done)
+		}()
+		if a := p.Availability(ctx); a.Up || a.Reason != dial.QueryTimeout {
+			t.Errorf("Availability = %+v, want a time-out of the query", a)
+		}
+		select {
+		case <-hungUp:
+		case <-time.After(10 * time.Second):
+			t.Error("the connection is still open")
+		}
+		wantNothingLeft(t, p)
+	})
 }

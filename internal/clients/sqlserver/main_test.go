@@ -22,6 +22,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/sqlengine"
 	"github.com/hypervigil/hypervigil/internal/lab/sspi"
 	"github.com/hypervigil/hypervigil/internal/lab/tdsserver"
+	"github.com/hypervigil/hypervigil/internal/lab/wire"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 func TestMain(m *testing.M) {
@@ -160,12 +162,23 @@ func start(t testing.TB, s server) fixture {
 
 func listen(t testing.TB) net.Listener {
 	t.Helper()
+	if virtual.Network() != nil {
+		return virtual.Port(t, wire.Answering)
+	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
 	return l
+}
+
+// listenUDP opens a port for SQL Server Browser.
+func listenUDP() (net.PacketConn, error) {
+	if network := virtual.Network(); network != nil {
+		return network.ListenPacket("127.0.0.1:0")
+	}
+	return net.ListenPacket("udp", "127.0.0.1:0")
 }
 
 // prober returns a prober for the fixture's server.

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-kit/log"
@@ -22,7 +23,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/sqlengine"
 	"github.com/hypervigil/hypervigil/internal/lab/tdsserver"
 	"github.com/hypervigil/hypervigil/internal/lab/wire"
-	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // guest is a machine with a named instance, SALES, whose port changes with each start.
@@ -52,10 +53,10 @@ func newGuest(t *testing.T) *guest {
 
 func newGuestWith(t *testing.T, s server) *guest {
 	t.Helper()
-	port := servetest.Port(t, wire.Answering)
+	port := virtual.Port(t, wire.Answering)
 	s.listener = port
 	g := &guest{port: port, fixture: start(t, s)}
-	c, err := net.ListenPacket("udp", "127.0.0.1:0")
+	c, err := listenUDP()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +139,7 @@ func wantReason(t *testing.T, p *Prober, want dial.Reason, when string) {
 	t.Helper()
 	timeout := 2 * time.Second
 	if want == dial.Answered || want == dial.Refused {
-		timeout = 6 * time.Second // for a busy machine; a silent port takes half of it
+		timeout = 6 * time.Second // a silent port takes half of it
 	}
 	got := p.Availability(within(t, timeout))
 	if got.Reason != want || got.Up != (want == dial.Answered) || want == dial.Other && got.State != StateUnknown {
@@ -147,92 +148,88 @@ func wantReason(t *testing.T, p *Prober, want dial.Reason, when string) {
 }
 
 func TestNamedInstanceNeedsNoPort(t *testing.T) {
-	t.Parallel()
-	g := newGuest(t)
-	p := g.prober(t)
-	wantReason(t, p, dial.Answered, "asked by SQL Server Browser")
-	asked := g.asked.Load()
-	for range 2 {
-		wantReason(t, p, dial.Answered, "by the port of before")
-	}
-	if n := g.asked.Load() - asked; asked == 0 || n != 0 {
-		t.Errorf("SQL Server Browser was asked %d times, and %d times while SQL Server answered; want none then", asked, n)
-	}
-	// A busy machine may make SQL Server Browser answer too late, now and then.
-	reads := int32(1)
-	for n := 0; n < tries && reads > 0; n++ {
+	virtual.Test(t, func(t *testing.T) {
+		g := newGuest(t)
+		p := g.prober(t)
+		wantReason(t, p, dial.Answered, "asked by SQL Server Browser")
+		asked := g.asked.Load()
+		for range 2 {
+			wantReason(t, p, dial.Answered, "by the port of before")
+		}
+		if n := g.asked.Load() - asked; asked == 0 || n != 0 {
+			t.Errorf("SQL Server Browser was asked %d times, and %d times while SQL Server answered; want none then", asked, n)
+		}
 		before := g.reads.Load()
 		g.move(t)
 		wantReason(t, p, dial.Answered, "after a restart on another port")
-		reads = g.reads.Load() - before
-	}
-	if reads != 0 {
-		t.Errorf("the registry was read %d times although SQL Server Browser answers", reads)
-	}
-	g.hidden.Store(true)
-	before := g.reads.Load()
-	g.move(t)
-	wantReason(t, p, dial.Answered, "after a restart, without SQL Server Browser")
-	if n := g.reads.Load() - before; n != 1 {
-		t.Errorf("the registry was read %d times, want once", n)
-	}
+		if reads := g.reads.Load() - before; reads != 0 {
+			t.Errorf("the registry was read %d times although SQL Server Browser answers", reads)
+		}
+		g.hidden.Store(true)
+		before = g.reads.Load()
+		g.move(t)
+		wantReason(t, p, dial.Answered, "after a restart, without SQL Server Browser")
+		if n := g.reads.Load() - before; n != 1 {
+			t.Errorf("the registry was read %d times, want once", n)
+		}
+	})
 }
 
 // TestACallerWhoLeavesEarlyKnowsThePort: the time of a caller may end before the connection attempt returns. A silent port that may be old is
 // no evidence then either.
 func TestACallerWhoLeavesEarlyKnowsThePort(t *testing.T) {
-	t.Parallel()
-	g := newGuest(t)
-	p := g.prober(t)
-	wantReason(t, p, dial.Answered, "a running SQL Server")
-	g.set(t, wire.Unanswered)
-	ctx, cancel := context.WithCancel(t.Context())
-	a := newAttempt(p)
-	var dialing sync.WaitGroup
-	dialing.Go(func() { _, _ = a.dialer(ctx)("", "") })
-	defer dialing.Wait()
-	defer cancel()
-	for a.tracker.Phase() != dial.PhaseTCP {
-		runtime.Gosched()
-	}
-	if e := a.classify(ctx, context.DeadlineExceeded); e.Reason != dial.Other {
-		t.Errorf("judged as %q (%v), want %q", e.Reason, e, dial.Other)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		g := newGuest(t)
+		p := g.prober(t)
+		wantReason(t, p, dial.Answered, "a running SQL Server")
+		g.set(t, wire.Unanswered)
+		ctx, cancel := context.WithCancel(t.Context())
+		a := newAttempt(p)
+		var dialing sync.WaitGroup
+		dialing.Go(func() { _, _ = a.dialer(ctx)("", "") })
+		defer dialing.Wait()
+		defer cancel()
+		for a.tracker.Phase() != dial.PhaseTCP {
+			runtime.Gosched()
+		}
+		if e := a.classify(ctx, context.DeadlineExceeded); e.Reason != dial.Other {
+			t.Errorf("judged as %q (%v), want %q", e.Reason, e, dial.Other)
+		}
+	})
 }
 
 // TestARefusalCountsOnceThePortIsConfirmed: after a restart, the old port refuses for a healthy SQL Server.
 func TestARefusalCountsOnceThePortIsConfirmed(t *testing.T) {
-	t.Parallel()
-	g := newGuest(t)
-	p := g.prober(t)
-	wantReason(t, p, dial.Answered, "a running SQL Server")
-	g.set(t, wire.Refusing)
-	wantReason(t, p, dial.Refused, "a stopped SQL Server, reported by SQL Server Browser")
-	g.hidden.Store(true)
-	wantReason(t, p, dial.Refused, "a stopped SQL Server, known by the registry")
-	g.registry.Store(&errNoRegistry)
-	wantReason(t, p, dial.Other, "a port that nobody confirms")
-	if got := p.Connect(within(t, 2*time.Second)); got != dial.Other {
-		t.Errorf("Connect = %q, want %q", got, dial.Other)
-	}
-	g.set(t, wire.Answering)
-	wantReason(t, p, dial.Answered, "a SQL Server that was started again")
+	virtual.Test(t, func(t *testing.T) {
+		g := newGuest(t)
+		p := g.prober(t)
+		wantReason(t, p, dial.Answered, "a running SQL Server")
+		g.set(t, wire.Refusing)
+		wantReason(t, p, dial.Refused, "a stopped SQL Server, reported by SQL Server Browser")
+		g.hidden.Store(true)
+		wantReason(t, p, dial.Refused, "a stopped SQL Server, known by the registry")
+		g.registry.Store(&errNoRegistry)
+		wantReason(t, p, dial.Other, "a port that nobody confirms")
+		if got := p.Connect(within(t, 2*time.Second)); got != dial.Other {
+			t.Errorf("Connect = %q, want %q", got, dial.Other)
+		}
+		g.set(t, wire.Answering)
+		wantReason(t, p, dial.Answered, "a SQL Server that was started again")
+	})
 }
 
 // TestAPortForTheNextStart: SQL Server Browser and the registry report a port as soon as it is configured, and SQL Server keeps its own until
 // it starts again.
 func TestAPortForTheNextStart(t *testing.T) {
-	t.Parallel()
 	for _, closed := range []struct {
 		port   wire.Behaviour
 		reason dial.Reason
 	}{{wire.Refusing, dial.Refused}, {wire.Unanswered, dial.TCPTimeout}} {
-		t.Run(closed.port.String(), func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, closed.port.String(), func(t *testing.T) {
 			g := newGuest(t)
 			p := g.prober(t)
 			wantReason(t, p, dial.Answered, "a running SQL Server")
-			next := servetest.Port(t, closed.port)
+			next := virtual.Port(t, closed.port)
 			g.next.Store(next)
 			for range 2 {
 				p.locator.doubt(g.present())
@@ -255,39 +252,37 @@ func TestAPortForTheNextStart(t *testing.T) {
 }
 
 func TestAnUnknownPortIsNoFault(t *testing.T) {
-	t.Parallel()
-	g := newGuest(t)
-	g.hidden.Store(true)
-	g.registry.Store(&errNoRegistry)
-	got := g.prober(t).Availability(within(t, 2*time.Second))
-	if got.Up || got.Reason != dial.Other || !strings.Contains(got.Err.Error(), "access denied") || !strings.Contains(got.Err.Error(), "UDP 1434") {
-		t.Errorf("Availability = %+v, want reason other and why nobody knows the port", got)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		g := newGuest(t)
+		g.hidden.Store(true)
+		g.registry.Store(&errNoRegistry)
+		got := g.prober(t).Availability(within(t, 2*time.Second))
+		if got.Up || got.Reason != dial.Other || !strings.Contains(got.Err.Error(), "access denied") || !strings.Contains(got.Err.Error(), "UDP 1434") {
+			t.Errorf("Availability = %+v, want reason other and why nobody knows the port", got)
+		}
+	})
 }
 
 // TestASilentGuest: a dead guest looks like an old port behind a firewall in stealth mode, and must be distinguished from it.
 func TestASilentGuest(t *testing.T) {
-	t.Parallel()
-	if testing.Short() {
-		t.Skip("it waits for several seconds")
-	}
-	g := newGuest(t)
-	p := g.prober(t)
-	wantReason(t, p, dial.Answered, "a running SQL Server")
-	g.set(t, wire.Unanswered)
-	wantReason(t, p, dial.Other, "a silent port that may be old")
-	wantReason(t, p, dial.TCPTimeout, "a silent port, confirmed")
-	g.hidden.Store(true)
-	g.registry.Store(&errNoRegistry)
-	wantReason(t, p, dial.Other, "a silent port in a guest that answers")
-	gone := error(context.DeadlineExceeded)
-	g.registry.Store(&gone)
-	wantReason(t, p, dial.TCPTimeout, "a guest in which nothing answers")
+	virtual.Test(t, func(t *testing.T) {
+		g := newGuest(t)
+		p := g.prober(t)
+		wantReason(t, p, dial.Answered, "a running SQL Server")
+		g.set(t, wire.Unanswered)
+		wantReason(t, p, dial.Other, "a silent port that may be old")
+		wantReason(t, p, dial.TCPTimeout, "a silent port, confirmed")
+		g.hidden.Store(true)
+		g.registry.Store(&errNoRegistry)
+		wantReason(t, p, dial.Other, "a silent port in a guest that answers")
+		gone := error(context.DeadlineExceeded)
+		g.registry.Store(&gone)
+		wantReason(t, p, dial.TCPTimeout, "a guest in which nothing answers")
+	})
 }
 
 // TestTheOldPortOfAnother: Windows may give the port that SQL Server left to any program.
 func TestTheOldPortOfAnother(t *testing.T) {
-	t.Parallel()
 	refuses := func(context.Context, tdsserver.Login) *tdsserver.Error {
 		return &tdsserver.Error{Number: 18456, Class: 14, State: 1, Message: "Login failed."}
 	}
@@ -297,8 +292,7 @@ func TestTheOldPortOfAnother(t *testing.T) {
 		"a program that says nothing":            {stage: holding(tdsserver.Accepted)},
 		"a program that speaks another protocol": {stage: func(context.Context, tdsserver.Stage) error { return errors.New("what?") }},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, name, func(t *testing.T) {
 			g := newGuest(t)
 			p := g.prober(t, func(o *Options) { o.Target.Lockout = lockout.New(lockout.Machine, log.NewNopLogger()) })
 			wantReason(t, p, dial.Answered, "a running SQL Server")
@@ -316,25 +310,21 @@ func TestTheOldPortOfAnother(t *testing.T) {
 
 // TestTheStreamFollows the port as well.
 func TestTheStreamFollows(t *testing.T) {
-	t.Parallel()
-	g := newGuest(t)
-	s := NewStream(g.prober(t), 0)
-	t.Cleanup(func() { _ = s.Close() })
-	for _, when := range []string{"at first", "after a restart"} {
-		h := s.Health(within(t, 5*time.Second))
-		for range 100 { // the end of the old connection takes a moment to show
-			if h.Current {
-				break
+	virtual.Test(t, func(t *testing.T) {
+		g := newGuest(t)
+		s := NewStream(g.prober(t), 0)
+		t.Cleanup(func() { _ = s.Close() })
+		for _, when := range []string{"at first", "after a restart"} {
+			synctest.Wait() // the stream notices the end of the old connection
+			h := s.Health(within(t, 5*time.Second))
+			if !h.Current || !h.Known || h.Level != 0 {
+				t.Errorf("%s: %+v, want a healthy SQL Server", when, h)
 			}
-			h = s.Health(within(t, 5*time.Second))
+			g.set(t, wire.Refusing)
+			g.move(t)
+			g.set(t, wire.Answering)
 		}
-		if !h.Current || !h.Known || h.Level != 0 {
-			t.Errorf("%s: %+v, want a healthy SQL Server", when, h)
-		}
-		g.set(t, wire.Refusing)
-		g.move(t)
-		g.set(t, wire.Answering)
-	}
+	})
 }
 
 func TestReadInstance(t *testing.T) {
@@ -378,26 +368,27 @@ func (*registered) Forget(string)               {}
 
 // TestKerberosAsksForThePort, as Microsoft's clients do over TCP, also if the port was looked up.
 func TestKerberosAsksForThePort(t *testing.T) {
-	t.Parallel()
-	g := newGuest(t)
-	byPort, byName := fmt.Sprintf("MSSQLSvc/127.0.0.1:%d", g.number()), "MSSQLSvc/127.0.0.1:SALES"
-	for name, c := range map[string]struct {
-		configured, registered string
-		asked                  []string
-		used                   string
-	}{
-		"both":            {"", "", []string{byPort}, byPort},
-		"the name alone":  {"", ":SALES", []string{byPort, byName}, byName},
-		"neither":         {"", "nothing", []string{byPort, byName}, byPort},
-		"a name of yours": {"MSSQLSvc/sales:1", "", []string{"MSSQLSvc/sales:1"}, "MSSQLSvc/sales:1"},
-	} {
-		k := &registered{name: c.registered}
-		p := g.prober(t, asKerberos(k, c.configured))
-		if a := p.Availability(within(t, 5*time.Second)); a.Reason != dial.Auth {
-			t.Errorf("%s: Availability = %+v, want that the login failed", name, a)
+	virtual.Test(t, func(t *testing.T) {
+		g := newGuest(t)
+		byPort, byName := fmt.Sprintf("MSSQLSvc/127.0.0.1:%d", g.number()), "MSSQLSvc/127.0.0.1:SALES"
+		for name, c := range map[string]struct {
+			configured, registered string
+			asked                  []string
+			used                   string
+		}{
+			"both":            {"", "", []string{byPort}, byPort},
+			"the name alone":  {"", ":SALES", []string{byPort, byName}, byName},
+			"neither":         {"", "nothing", []string{byPort, byName}, byPort},
+			"a name of yours": {"MSSQLSvc/sales:1", "", []string{"MSSQLSvc/sales:1"}, "MSSQLSvc/sales:1"},
+		} {
+			k := &registered{name: c.registered}
+			p := g.prober(t, asKerberos(k, c.configured))
+			if a := p.Availability(within(t, 5*time.Second)); a.Reason != dial.Auth {
+				t.Errorf("%s: Availability = %+v, want that the login failed", name, a)
+			}
+			if !slices.Equal(k.asked, c.asked) || p.ServicePrincipal() != c.used {
+				t.Errorf("%s: tickets for %q and %q used, want %q and %q", name, k.asked, p.ServicePrincipal(), c.asked, c.used)
+			}
 		}
-		if !slices.Equal(k.asked, c.asked) || p.ServicePrincipal() != c.used {
-			t.Errorf("%s: tickets for %q and %q used, want %q and %q", name, k.asked, p.ServicePrincipal(), c.asked, c.used)
-		}
-	}
+	})
 }

@@ -15,13 +15,12 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/sqlengine"
 	"github.com/hypervigil/hypervigil/internal/lab/tdsserver"
-	"github.com/hypervigil/hypervigil/internal/test/support/quiet"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // TestReportsGiveWay: a RESTORE or DETACH never becomes the victim of a deadlock with a report, and hardly waits for one.
 func TestReportsGiveWay(t *testing.T) {
-	t.Parallel()
 	for _, tt := range []struct {
 		name    string
 		change  sqlengine.Change
@@ -33,12 +32,11 @@ func TestReportsGiveWay(t *testing.T) {
 		{"a deadlock", sqlengine.Change{Schema: true, Deadlock: true}, 2 * time.Second, false},
 		{"a deadlock with a job of low priority", sqlengine.Change{Schema: true, Deadlock: true, Priority: -9}, 2 * time.Second, false},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, tt.name, func(t *testing.T) {
 			var victims atomic.Int32
 			tt.change.Victim = func() { victims.Add(1) }
 			p := start(t, server{model: &model{more: func(s *sqlengine.Snapshot) { shop(s); s.Changes = []sqlengine.Change{tt.change} }}}).prober(t, config.Strict)
-			stop := servetest.Stopwatch()
+			began := time.Now()
 			for name, see := range map[string]func() bool{
 				"DatabaseReport": func() bool {
 					r, _ := p.DatabaseReport(within(t, 10*time.Second))
@@ -56,7 +54,7 @@ func TestReportsGiveWay(t *testing.T) {
 					t.Errorf("%s sees databases: %t, want %t", name, got, tt.seen)
 				}
 			}
-			if took := stop(); took > tt.maximum {
+			if took := time.Since(began); took > tt.maximum {
 				t.Errorf("took %v", took)
 			}
 			if n := victims.Load(); n > 0 {
@@ -98,33 +96,28 @@ func (f fixture) keeping(t *testing.T) *Prober {
 
 // TestReportsShareOneLogin: reports share a connection, even at the same time. Availability always logs in.
 func TestReportsShareOneLogin(t *testing.T) {
-	quiet.Need(t)
-	var l *logins
-	var p *Prober
-	for range tries { // a report that waits too long for the others logs in itself
-		l = &logins{}
-		p = start(t, server{model: &model{more: shop}, handler: l.handler()}).keeping(t)
-		if l.report(t, p); l.count() == 1 {
-			break
+	virtual.Test(t, func(t *testing.T) {
+		l := &logins{}
+		p := start(t, server{model: &model{more: shop}, handler: l.handler()}).keeping(t)
+		l.report(t, p)
+		if n := l.count(); n != 1 {
+			t.Errorf("12 reports took %d logins", n)
 		}
-	}
-	if n := l.count(); n != 1 {
-		t.Errorf("12 reports took %d logins", n)
-	}
-	before := l.count()
-	for range 3 {
-		p.Availability(within(t, 10*time.Second))
-	}
-	if n := l.count() - before; n != 3 {
-		t.Errorf("3 probes of the availability took %d logins", n)
-	}
-	own, err := os.Hostname()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if l.hosts[0] != own {
-		t.Errorf("host_name is %q, want %q", l.hosts[0], own)
-	}
+		before := l.count()
+		for range 3 {
+			p.Availability(within(t, 10*time.Second))
+		}
+		if n := l.count() - before; n != 3 {
+			t.Errorf("3 probes of the availability took %d logins", n)
+		}
+		own, err := os.Hostname()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if l.hosts[0] != own {
+			t.Errorf("host_name is %q, want %q", l.hosts[0], own)
+		}
+	})
 }
 
 // report makes three times all reports at the same time.
@@ -150,52 +143,51 @@ func (l *logins) report(t *testing.T, p *Prober) {
 
 // TestKeptConnectionGone: a restart of SQL Server costs a login, but no report fails. Close ends the connection, and errors do not.
 func TestKeptConnectionGone(t *testing.T) {
-	t.Parallel()
-	var l logins
-	var run atomic.Uint32
-	var lacks atomic.Bool
-	p := start(t, server{model: &model{more: func(s *sqlengine.Snapshot) {
-		shop(s)
-		if s.Run = run.Load(); lacks.Load() {
-			s.Lacks = sqlengine.AnyDefinition
+	virtual.Test(t, func(t *testing.T) {
+		var l logins
+		var run atomic.Uint32
+		var lacks atomic.Bool
+		p := start(t, server{model: &model{more: func(s *sqlengine.Snapshot) {
+			shop(s)
+			if s.Run = run.Load(); lacks.Load() {
+				s.Lacks = sqlengine.AnyDefinition
+			}
+		}}, handler: l.handler()}).keeping(t)
+		for _, tt := range []struct {
+			name     string
+			change   func()
+			logins   int
+			failures []string
+		}{
+			{"first", func() {}, 1, nil},
+			{"kept", func() {}, 1, nil},
+			{"the connection was closed meanwhile", func() { run.Add(1); p.shared.conn.attempt.tracker.CloseAll() }, 2, nil},
+			{"kept again", func() {}, 2, nil},
+			{"a missing permission", func() { lacks.Store(true) }, 2, []string{"read the files: permission"}},
+			{"it is still missing", func() {}, 2, []string{"read the files: permission"}},
+			{"after it", func() { lacks.Store(false) }, 2, nil},
+			{"after Close", func() { _ = p.Close() }, 3, nil},
+		} {
+			tt.change()
+			got, failures := p.PerformanceReport(within(t, 10*time.Second))
+			if diff := cmp.Diff(tt.failures, parts(failures)); diff != "" || len(got.Databases) == 0 {
+				t.Errorf("%s: %d databases, missing (-want +got)\n%s", tt.name, len(got.Databases), diff)
+			}
+			if n := l.count(); n != tt.logins {
+				t.Errorf("%s: %d logins, want %d", tt.name, n, tt.logins)
+			}
 		}
-	}}, handler: l.handler()}).keeping(t)
-	for _, tt := range []struct {
-		name     string
-		change   func()
-		logins   int
-		failures []string
-	}{
-		{"first", func() {}, 1, nil},
-		{"kept", func() {}, 1, nil},
-		{"the connection was closed meanwhile", func() { run.Add(1); p.shared.conn.attempt.tracker.CloseAll() }, 2, nil},
-		{"kept again", func() {}, 2, nil},
-		{"a missing permission", func() { lacks.Store(true) }, 2, []string{"read the files: permission"}},
-		{"it is still missing", func() {}, 2, []string{"read the files: permission"}},
-		{"after it", func() { lacks.Store(false) }, 2, nil},
-		{"after Close", func() { _ = p.Close() }, 3, nil},
-	} {
-		tt.change()
-		got, failures := p.PerformanceReport(within(t, 10*time.Second))
-		if diff := cmp.Diff(tt.failures, parts(failures)); diff != "" || len(got.Databases) == 0 {
-			t.Errorf("%s: %d databases, missing (-want +got)\n%s", tt.name, len(got.Databases), diff)
-		}
-		if n := l.count(); n != tt.logins {
-			t.Errorf("%s: %d logins, want %d", tt.name, n, tt.logins)
-		}
-	}
+	})
 }
 
 // TestNoStatementIsLeft: SQL Server is asked to cancel the statement for which a report has no time left. A closed connection alone
 // does not always end it.
 func TestNoStatementIsLeft(t *testing.T) {
-	t.Parallel()
-	for name, prober := range map[string]func(fixture) *Prober{
-		"a login for each report": func(f fixture) *Prober { return f.prober(t, config.Strict) },
-		"a kept connection":       func(f fixture) *Prober { return f.keeping(t) },
+	for name, prober := range map[string]func(fixture, *testing.T) *Prober{
+		"a login for each report": func(f fixture, t *testing.T) *Prober { return f.prober(t, config.Strict) },
+		"a kept connection":       fixture.keeping,
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, name, func(t *testing.T) {
 			m := &model{more: shop}
 			engine, err := sqlengine.New(m)
 			if err != nil {
@@ -210,7 +202,7 @@ func TestNoStatementIsLeft(t *testing.T) {
 					causes <- context.Cause(ctx)
 				}
 				return engine.Query(ctx, s, r)
-			}}}))
+			}}}), t)
 			for range 3 {
 				ctx, cancel := context.WithCancelCause(t.Context())
 				expire = cancel
@@ -230,37 +222,38 @@ func TestNoStatementIsLeft(t *testing.T) {
 
 // TestReportsDoNotWaitForEachOther: a report that hangs does not stop another one, and both end in time.
 func TestReportsDoNotWaitForEachOther(t *testing.T) {
-	t.Parallel()
-	m := &model{more: shop}
-	engine, err := sqlengine.New(m)
-	if err != nil {
-		t.Fatal(err)
-	}
-	hangs := make(chan struct{})
-	var once sync.Once
-	p := start(t, server{model: m, handler: handler{query: func(ctx context.Context, s *tdsserver.Session, r tdsserver.Request) tdsserver.Response {
-		if r.Text == waitsText {
-			once.Do(func() { close(hangs) })
-			<-ctx.Done()
+	virtual.Test(t, func(t *testing.T) {
+		m := &model{more: shop}
+		engine, err := sqlengine.New(m)
+		if err != nil {
+			t.Fatal(err)
 		}
-		return engine.Query(ctx, s, r)
-	}}}).keeping(t)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	wg.Go(func() {
-		ctx := within(t, 6*time.Second)
-		stop := servetest.Late(ctx)
-		if _, failures := p.PerformanceReport(ctx); len(failures) != 1 || failures[0].Part != "read the waits" {
-			t.Errorf("the one that hangs: %v", failures)
-		}
-		if late := stop(); late > time.Second {
-			t.Errorf("the one that hangs took %v too long", late)
+		hangs := make(chan struct{})
+		var once sync.Once
+		p := start(t, server{model: m, handler: handler{query: func(ctx context.Context, s *tdsserver.Session, r tdsserver.Request) tdsserver.Response {
+			if r.Text == waitsText {
+				once.Do(func() { close(hangs) })
+				<-ctx.Done()
+			}
+			return engine.Query(ctx, s, r)
+		}}}).keeping(t)
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		wg.Go(func() {
+			ctx := within(t, 6*time.Second)
+			stop := servetest.Late(ctx)
+			if _, failures := p.PerformanceReport(ctx); len(failures) != 1 || failures[0].Part != "read the waits" {
+				t.Errorf("the one that hangs: %v", failures)
+			}
+			if late := stop(); late > time.Second {
+				t.Errorf("the one that hangs took %v too long", late)
+			}
+		})
+		<-hangs
+		for _, time := range []time.Duration{3 * time.Second, 5 * time.Second} {
+			if _, failures := p.SessionReport(within(t, time)); len(failures) > 0 {
+				t.Errorf("another one with %v: %v", time, failures[0])
+			}
 		}
 	})
-	<-hangs
-	for _, time := range []time.Duration{3 * time.Second, 5 * time.Second} {
-		if _, failures := p.SessionReport(within(t, time)); len(failures) > 0 {
-			t.Errorf("another one with %v: %v", time, failures[0])
-		}
-	}
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/wire"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // TestASilentPort: Windows Firewall drops connections to a closed port, which then looks like a dead guest. Only the guest knows better, and
 // it is not asked while the port answers.
 func TestASilentPort(t *testing.T) {
-	t.Parallel()
 	const timeout = 3 * time.Second
 	for _, tt := range []struct {
 		name      string
@@ -28,8 +28,7 @@ func TestASilentPort(t *testing.T) {
 		{"the guest does not answer either", ProcessUnknown, false, dial.TCPTimeout, 1},
 		{"another guest may run the instance", ProcessGone, true, dial.TCPTimeout, 0},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, tt.name, func(t *testing.T) {
 			g := newGuest(t)
 			p := g.fixture.prober(t, config.Strict)
 			var asked atomic.Int32
@@ -44,7 +43,6 @@ func TestASilentPort(t *testing.T) {
 				t.Fatalf("at first: %+v", a)
 			}
 			p.kind.Store(kindOf(Info{IsClustered: tt.clustered}))
-			before := asked.Load() // on a busy machine
 			g.set(t, wire.Silent)
 			began := time.Now() // before the deadline is set
 			a := p.Availability(within(t, timeout))
@@ -54,7 +52,7 @@ func TestASilentPort(t *testing.T) {
 			if took := time.Since(began); (took < timeout) != (tt.want == dial.Refused) {
 				t.Errorf("the attempt took %s", took)
 			}
-			if n := asked.Load() - before; n != tt.asked {
+			if n := asked.Load(); n != tt.asked {
 				t.Errorf("the guest was asked %d times, want %d", n, tt.asked)
 			}
 			wantNothingLeft(t, p)
@@ -64,7 +62,6 @@ func TestASilentPort(t *testing.T) {
 
 // TestProcessAfterAClosedConnection needs no login. Behind a silent port, only the guest knows whether SQL Server runs.
 func TestProcessAfterAClosedConnection(t *testing.T) {
-	t.Parallel()
 	for _, tt := range []struct {
 		name      string
 		port      wire.Behaviour
@@ -79,8 +76,7 @@ func TestProcessAfterAClosedConnection(t *testing.T) {
 		{"the guest does not answer either", wire.Silent, ProcessUnknown, false, ProcessUnknown},
 		{"another guest may run the instance", wire.Silent, ProcessGone, true, ProcessUnknown},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, tt.name, func(t *testing.T) {
 			g := newGuest(t)
 			p := g.fixture.prober(t, config.Strict)
 			p.UseProcessSource(func(context.Context) Process { return tt.guest })
@@ -88,10 +84,7 @@ func TestProcessAfterAClosedConnection(t *testing.T) {
 				t.Fatalf("at first: %+v", a)
 			}
 			p.kind.Store(kindOf(Info{IsClustered: tt.clustered}))
-			p.usualConnectTime.Store(int64(3 * time.Second)) // a busy machine may need long to accept a connection
-			if tt.port == wire.Silent {
-				p.usualConnectTime.Store(1)
-			}
+			p.usualConnectTime.Store(1)
 			g.set(t, tt.port)
 			if got := p.Process(within(t, 30*time.Second)); got != tt.want {
 				t.Errorf("Process = %v, want %v", got, tt.want)
@@ -103,20 +96,21 @@ func TestProcessAfterAClosedConnection(t *testing.T) {
 // TestAPassiveGuestAfterARestart: the passive guest of a failover cluster instance always reports SQL Server as stopped. After a restart of
 // the exporter, its stream or a report may log in before the first probe, and the probe may then find a slow network.
 func TestAPassiveGuestAfterARestart(t *testing.T) {
-	t.Parallel()
-	g := newGuest(t)
-	p := g.fixture.prober(t, config.Strict)
-	p.UseProcessSource(func(context.Context) Process { return ProcessGone })
-	if _, err := p.Databases(within(t, 30*time.Second)); err != nil {
-		t.Fatal(err)
-	}
-	g.set(t, wire.Silent)
-	if a := p.Availability(within(t, time.Second)); a.Reason != dial.TCPTimeout {
-		t.Errorf("Availability = %+v, want reason %q", a, dial.TCPTimeout)
-	}
-	if got := p.Process(within(t, time.Second)); got != ProcessUnknown {
-		t.Errorf("Process = %v, want %v", got, ProcessUnknown)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		g := newGuest(t)
+		p := g.fixture.prober(t, config.Strict)
+		p.UseProcessSource(func(context.Context) Process { return ProcessGone })
+		if _, err := p.Databases(within(t, 30*time.Second)); err != nil {
+			t.Fatal(err)
+		}
+		g.set(t, wire.Silent)
+		if a := p.Availability(within(t, time.Second)); a.Reason != dial.TCPTimeout {
+			t.Errorf("Availability = %+v, want reason %q", a, dial.TCPTimeout)
+		}
+		if got := p.Process(within(t, time.Second)); got != ProcessUnknown {
+			t.Errorf("Process = %v, want %v", got, ProcessUnknown)
+		}
+	})
 }
 
 // TestASlowNetworkAsksNoGuest: where a connection usually takes longer than 200 ms, the guest is not asked for each probe.
@@ -142,22 +136,23 @@ func TestASlowNetworkAsksNoGuest(t *testing.T) {
 
 // TestAClosedConnectionIsAHint: after SQL Server has closed a connection, a silent port needs no long proof.
 func TestAClosedConnectionIsAHint(t *testing.T) {
-	t.Parallel()
-	g := newGuest(t)
-	p := g.fixture.prober(t, config.Strict)
-	s := stream(t, p, time.Minute)
-	closed := make(chan struct{})
-	s.OnClosed(func() { close(closed) })
-	if h := s.Health(within(t, 30*time.Second)); h.Set.Received.IsZero() {
-		t.Fatalf("no set: %v", h.Err)
-	}
-	p.usualConnectTime.Store(1)
-	if got := p.portTimeout(); got != SilentAfter {
-		t.Errorf("while SQL Server runs: %s, want %s", got, SilentAfter)
-	}
-	g.set(t, wire.Silent)
-	<-closed
-	if got := p.portTimeout(); got != ClosedAfter {
-		t.Errorf("after it has closed the connection: %s, want %s", got, ClosedAfter)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		g := newGuest(t)
+		p := g.fixture.prober(t, config.Strict)
+		s := stream(t, p, time.Minute)
+		closed := make(chan struct{})
+		s.OnClosed(func() { close(closed) })
+		if h := s.Health(within(t, 30*time.Second)); h.Set.Received.IsZero() {
+			t.Fatalf("no set: %v", h.Err)
+		}
+		p.usualConnectTime.Store(1)
+		if got := p.portTimeout(); got != SilentAfter {
+			t.Errorf("while SQL Server runs: %s, want %s", got, SilentAfter)
+		}
+		g.set(t, wire.Silent)
+		<-closed
+		if got := p.portTimeout(); got != ClosedAfter {
+			t.Errorf("after it has closed the connection: %s, want %s", got, ClosedAfter)
+		}
+	})
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/sqlengine"
 	"github.com/hypervigil/hypervigil/internal/lab/tdsserver"
 	"github.com/hypervigil/hypervigil/internal/lab/wire"
-	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // stream returns a stream with a health check's timeout that is short enough for a test.
@@ -104,60 +104,62 @@ func sets(first tdsserver.Result, rest <-chan tdsserver.Result) tdsserver.Respon
 
 // TestStream: each set of a connection is available at once, before the next one arrives.
 func TestStream(t *testing.T) {
-	t.Parallel()
-	rest := make(chan tdsserver.Result)
-	texts := make(chan string, 10)
-	h := handler{query: func(_ context.Context, _ *tdsserver.Session, r tdsserver.Request) tdsserver.Response {
-		texts <- r.Text
-		return sets(set(1, 2, 1), rest)
-	}}
-	s := stream(t, start(t, server{handler: h}).prober(t, config.Strict), time.Minute)
-	got := s.Health(within(t, 10*time.Second))
-	if v := verdict(got); v != "level 0, fresh true" {
-		t.Fatalf("verdict = %q (%v)", v, got.Err)
-	}
-	want := []Component{
-		{"system", ComponentClean, 0, map[string]float64{"maxworkers": 512}},
-		{"resource", ComponentWarning, 0, map[string]float64{"maxworkers": 512}},
-		{"query_processing", ComponentClean, 0, map[string]float64{"maxworkers": 512}},
-		{"io_subsystem", ComponentClean, 0, map[string]float64{}},
-		{"events", ComponentUnknown, 0, nil},
-	}
-	if diff := cmp.Diff(want, got.Set.Components); diff != "" {
-		t.Errorf("set (-want +got)\n%s", diff)
-	}
-	if age := time.Since(got.Set.Received); age < 0 || age > time.Minute {
-		t.Errorf("received %v ago", age)
-	}
-	for _, tt := range []struct {
-		set  tdsserver.Result
-		want string
-		rows [3]int // number of sets with an error in system, resource and query_processing
-	}{
-		{set(1, 1, 3), "level 5, fresh true", [3]int{0, 0, 1}},
-		{set(1, 3, 3), "level 4, fresh true", [3]int{0, 1, 2}},
-		{set(3, 3, 1), "level 3, fresh true", [3]int{1, 2, 0}},
-		{set(0, 3, 1), "unknown, fresh true", [3]int{0, 3, 0}},
-		{set(1, 1, 7), "unknown, fresh true", [3]int{}},
-		{set(1, 1, 1), "level 0, fresh true", [3]int{}},
-	} {
-		before := got.Set.Received
-		rest <- tt.set
-		for end := time.Now().Add(30 * time.Second); got.Set.Received.Equal(before) && time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-			got = s.Health(within(t, 2*time.Second))
+	virtual.Test(t, func(t *testing.T) {
+		rest := make(chan tdsserver.Result)
+		texts := make(chan string, 10)
+		h := handler{query: func(_ context.Context, _ *tdsserver.Session, r tdsserver.Request) tdsserver.Response {
+			texts <- r.Text
+			return sets(set(1, 2, 1), rest)
+		}}
+		s := stream(t, start(t, server{handler: h}).prober(t, config.Strict), time.Minute)
+		got := s.Health(within(t, 10*time.Second))
+		if v := verdict(got); v != "level 0, fresh true" {
+			t.Fatalf("verdict = %q (%v)", v, got.Err)
 		}
-		if v := verdict(got); v != tt.want {
-			t.Errorf("verdict = %q (%v), want %q", v, got.Err, tt.want)
+		want := []Component{
+			{"system", ComponentClean, 0, map[string]float64{"maxworkers": 512}},
+			{"resource", ComponentWarning, 0, map[string]float64{"maxworkers": 512}},
+			{"query_processing", ComponentClean, 0, map[string]float64{"maxworkers": 512}},
+			{"io_subsystem", ComponentClean, 0, map[string]float64{}},
+			{"events", ComponentUnknown, 0, nil},
 		}
-		for i, name := range []string{"system", "resource", "query_processing"} {
-			if n := got.Set.Components[i].ErrorSets; got.Set.Components[i].Name != name || n != tt.rows[i] {
-				t.Errorf("%s: %d sets in a row call it an error, want %d", name, n, tt.rows[i])
+		if diff := cmp.Diff(want, got.Set.Components); diff != "" {
+			t.Errorf("set (-want +got)\n%s", diff)
+		}
+		if age := time.Since(got.Set.Received); age < 0 || age > time.Minute {
+			t.Errorf("received %v ago", age)
+		}
+		for _, tt := range []struct {
+			set  tdsserver.Result
+			want string
+			rows [3]int // number of sets with an error in system, resource and query_processing
+		}{
+			{set(1, 1, 3), "level 5, fresh true", [3]int{0, 0, 1}},
+			{set(1, 3, 3), "level 4, fresh true", [3]int{0, 1, 2}},
+			{set(3, 3, 1), "level 3, fresh true", [3]int{1, 2, 0}},
+			{set(0, 3, 1), "unknown, fresh true", [3]int{0, 3, 0}},
+			{set(1, 1, 7), "unknown, fresh true", [3]int{}},
+			{set(1, 1, 1), "level 0, fresh true", [3]int{}},
+		} {
+			before := got.Set.Received
+			time.Sleep(time.Second)
+			rest <- tt.set
+			for end := time.Now().Add(30 * time.Second); got.Set.Received.Equal(before) && time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+				got = s.Health(within(t, 2*time.Second))
+			}
+			if v := verdict(got); v != tt.want {
+				t.Errorf("verdict = %q (%v), want %q", v, got.Err, tt.want)
+			}
+			for i, name := range []string{"system", "resource", "query_processing"} {
+				if n := got.Set.Components[i].ErrorSets; got.Set.Components[i].Name != name || n != tt.rows[i] {
+					t.Errorf("%s: %d sets in a row call it an error, want %d", name, n, tt.rows[i])
+				}
 			}
 		}
-	}
-	if text := <-texts; text != "EXEC sys.sp_server_diagnostics @repeat_interval = 20" || len(texts) > 0 {
-		t.Errorf("asked %q and %d more", text, len(texts))
-	}
+		if text := <-texts; text != "EXEC sys.sp_server_diagnostics @repeat_interval = 20" || len(texts) > 0 {
+			t.Errorf("asked %q and %d more", text, len(texts))
+		}
+	})
 }
 
 // TestErrorsInARow: sets are not consecutive if there was too much time between them.
@@ -195,22 +197,23 @@ func TestErrorsInARow(t *testing.T) {
 
 // TestStreamOfTheEngine runs the stream against the simulated instance.
 func TestStreamOfTheEngine(t *testing.T) {
-	t.Parallel()
-	m := &model{more: func(s *sqlengine.Snapshot) { s.Diagnostics = map[string]string{"resource": "error"} }}
-	s := NewStream(start(t, server{model: m}).prober(t, config.Mandatory), 20*time.Second)
-	defer s.Close()
-	if s.interval != 6*time.Second {
-		t.Errorf("a set every %v, want a third of the time-out in whole seconds", s.interval)
-	}
-	h := s.Health(within(t, 10*time.Second))
-	if v := verdict(h); v != "level 4, fresh true" {
-		t.Fatalf("verdict = %q (%v)", v, h.Err)
-	}
-	for _, c := range h.Set.Components {
-		if c.Name == ComponentResource && (c.Values["Available Physical Memory"] != 4<<30 || c.Values["outofmemoryexceptions"] != 1) {
-			t.Errorf("figures of resource = %v", c.Values)
+	virtual.Test(t, func(t *testing.T) {
+		m := &model{more: func(s *sqlengine.Snapshot) { s.Diagnostics = map[string]string{"resource": "error"} }}
+		s := NewStream(start(t, server{model: m}).prober(t, config.Mandatory), 20*time.Second)
+		defer s.Close()
+		if s.interval != 6*time.Second {
+			t.Errorf("a set every %v, want a third of the time-out in whole seconds", s.interval)
 		}
-	}
+		h := s.Health(within(t, 10*time.Second))
+		if v := verdict(h); v != "level 4, fresh true" {
+			t.Fatalf("verdict = %q (%v)", v, h.Err)
+		}
+		for _, c := range h.Set.Components {
+			if c.Name == ComponentResource && (c.Values["Available Physical Memory"] != 4<<30 || c.Values["outofmemoryexceptions"] != 1) {
+				t.Errorf("figures of resource = %v", c.Values)
+			}
+		}
+	})
 }
 
 // kept is a listener that stores its connections, so that a test can close them.
@@ -242,103 +245,105 @@ func (k *kept) kill() int {
 
 // TestStreamSurvivesAKilledConnection: the last set remains valid, and the next call opens another connection.
 func TestStreamSurvivesAKilledConnection(t *testing.T) {
-	t.Parallel()
-	l := &kept{Listener: listen(t)}
-	h := handler{query: func(context.Context, *tdsserver.Session, tdsserver.Request) tdsserver.Response {
-		return sets(set(1, 3, 1), nil)
-	}}
-	s := stream(t, start(t, server{handler: h, listener: l}).prober(t, config.Strict), time.Minute)
-	first := eventually(t, s, "level 4, fresh true")
-	for want := 1; want < 4; want++ {
-		if n := l.kill(); n != want {
-			t.Errorf("%d connections, want %d", n, want)
-		}
-		s.mu.Lock()
-		r := s.run
-		s.mu.Unlock()
-		for end := false; !end; time.Sleep(time.Millisecond) { // the reader notices by itself
+	virtual.Test(t, func(t *testing.T) {
+		l := &kept{Listener: listen(t)}
+		h := handler{query: func(context.Context, *tdsserver.Session, tdsserver.Request) tdsserver.Response {
+			return sets(set(1, 3, 1), nil)
+		}}
+		s := stream(t, start(t, server{handler: h, listener: l}).prober(t, config.Strict), time.Minute)
+		first := eventually(t, s, "level 4, fresh true")
+		for want := 1; want < 4; want++ {
+			if n := l.kill(); n != want {
+				t.Errorf("%d connections, want %d", n, want)
+			}
 			s.mu.Lock()
-			end = r.ended
+			r := s.run
 			s.mu.Unlock()
+			for end := false; !end; time.Sleep(time.Millisecond) { // the reader notices by itself
+				s.mu.Lock()
+				end = r.ended
+				s.mu.Unlock()
+			}
+			// The set from the closed connection is still fresh, but not current.
+			s.mu.Lock()
+			next := &run{attempt: newAttempt(s.prober), ready: make(chan struct{})}
+			s.mu.Unlock()
+			if h := s.evaluate(within(t, time.Nanosecond), next); !h.Fresh || h.Current {
+				t.Errorf("on another connection: fresh %t, current %t, want fresh and of the one before", h.Fresh, h.Current)
+			}
+			if h := s.evaluate(within(t, time.Nanosecond), r); !h.Fresh || h.Current {
+				t.Errorf("on the one that ended: fresh %t, current %t, want fresh and not current", h.Fresh, h.Current)
+			}
+			if r.err.Reason != dial.Protocol || r.err.Phase != dial.PhaseQuery {
+				t.Errorf("ended with %v (%s)", r.err, r.err.Reason)
+			}
+			newest := eventually(t, s, "level 4, fresh true")
+			if !newest.Set.Received.After(first.Set.Received) {
+				t.Error("no new set of the new connection")
+			}
+			first = newest
 		}
-		// The set from the closed connection is still fresh, but not current.
-		s.mu.Lock()
-		next := &run{attempt: newAttempt(s.prober), ready: make(chan struct{})}
-		s.mu.Unlock()
-		if h := s.evaluate(within(t, time.Nanosecond), next); !h.Fresh || h.Current {
-			t.Errorf("on another connection: fresh %t, current %t, want fresh and of the one before", h.Fresh, h.Current)
+		if !first.Current {
+			t.Error("a set of the connection that stands is not called current")
 		}
-		if h := s.evaluate(within(t, time.Nanosecond), r); !h.Fresh || h.Current {
-			t.Errorf("on the one that ended: fresh %t, current %t, want fresh and not current", h.Fresh, h.Current)
-		}
-		if r.err.Reason != dial.Protocol || r.err.Phase != dial.PhaseQuery {
-			t.Errorf("ended with %v (%s)", r.err, r.err.Reason)
-		}
-		newest := eventually(t, s, "level 4, fresh true")
-		if !newest.Set.Received.After(first.Set.Received) {
-			t.Error("no new set of the new connection")
-		}
-		first = newest
-	}
-	if !first.Current {
-		t.Error("a set of the connection that stands is not called current")
-	}
+	})
 }
 
 // TestStreamOpensNoSecondConnection for calls at the same time.
 func TestStreamOpensNoSecondConnection(t *testing.T) {
-	t.Parallel()
-	l := &kept{Listener: listen(t)}
-	s := stream(t, start(t, server{listener: l}).prober(t, config.Strict), time.Minute)
-	var all sync.WaitGroup
-	for range 20 {
-		all.Go(func() {
-			h := s.Health(within(t, 10*time.Second))
-			if v := verdict(h); v != "level 0, fresh true" {
-				t.Errorf("verdict = %q (%v)", v, h.Err)
-			}
-		})
-	}
-	all.Wait()
-	if n := l.kill(); n != 1 {
-		t.Errorf("%d connections, want 1", n)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		l := &kept{Listener: listen(t)}
+		s := stream(t, start(t, server{listener: l}).prober(t, config.Strict), time.Minute)
+		var all sync.WaitGroup
+		for range 20 {
+			all.Go(func() {
+				h := s.Health(within(t, 10*time.Second))
+				if v := verdict(h); v != "level 0, fresh true" {
+					t.Errorf("verdict = %q (%v)", v, h.Err)
+				}
+			})
+		}
+		all.Wait()
+		if n := l.kill(); n != 1 {
+			t.Errorf("%d connections, want 1", n)
+		}
+	})
 }
 
 // TestStreamIsClosedWhenNobodyAsks: it closes after five missed calls and can be opened again.
 func TestStreamIsClosedWhenNobodyAsks(t *testing.T) {
-	t.Parallel()
-	over := make(chan struct{}, 10)
-	h := handler{query: func(ctx context.Context, _ *tdsserver.Session, _ tdsserver.Request) tdsserver.Response {
-		first := set(1, 1, 1)
-		first.More = func(ctx context.Context) (tdsserver.Result, bool) {
-			<-ctx.Done()
-			over <- struct{}{}
-			return tdsserver.Result{}, false
-		}
-		return tdsserver.Response{Results: []tdsserver.Result{first}}
-	}}
-	s := stream(t, start(t, server{handler: h}).prober(t, config.Strict), time.Minute)
-	s.minGap = 400 * time.Millisecond // of a gap, because a busy computer may take two seconds between two calls
-	for range 2 {
-		var last time.Time
-		for range 4 {
-			last = time.Now()
-			if v := verdict(s.Health(within(t, 10*time.Second))); v != "level 0, fresh true" {
-				t.Errorf("verdict = %q", v)
+	virtual.Test(t, func(t *testing.T) {
+		over := make(chan struct{}, 10)
+		h := handler{query: func(ctx context.Context, _ *tdsserver.Session, _ tdsserver.Request) tdsserver.Response {
+			first := set(1, 1, 1)
+			first.More = func(ctx context.Context) (tdsserver.Result, bool) {
+				<-ctx.Done()
+				over <- struct{}{}
+				return tdsserver.Result{}, false
 			}
-			time.Sleep(s.minGap / 10)
+			return tdsserver.Response{Results: []tdsserver.Result{first}}
+		}}
+		s := stream(t, start(t, server{handler: h}).prober(t, config.Strict), time.Minute)
+		s.minGap = 400 * time.Millisecond
+		for range 2 {
+			var last time.Time
+			for range 4 {
+				last = time.Now()
+				if v := verdict(s.Health(within(t, 10*time.Second))); v != "level 0, fresh true" {
+					t.Errorf("verdict = %q", v)
+				}
+				time.Sleep(s.minGap / 10)
+			}
+			<-over
+			if after := time.Since(last); after < (maxMissedCalls-1)*s.minGap {
+				t.Errorf("closed %v after the last call, want %v", after, maxMissedCalls*s.minGap)
+			}
 		}
-		<-over
-		if after := time.Since(last); after < (maxMissedCalls-1)*s.minGap {
-			t.Errorf("closed %v after the last call, want %v", after, maxMissedCalls*s.minGap)
-		}
-	}
+	})
 }
 
 // TestStreamLevels checks the level for each fault of an instance that sends no sets.
 func TestStreamLevels(t *testing.T) {
-	t.Parallel()
 	refuse := func(number int32) server {
 		return server{handler: handler{login: func(context.Context, tdsserver.Login) *tdsserver.Error {
 			return &tdsserver.Error{Number: number, Class: 16, State: 1, Message: "No."}
@@ -388,19 +393,13 @@ func TestStreamLevels(t *testing.T) {
 			return tdsserver.Response{HangUp: true}
 		}}}, "level 2, fresh false, protocol", ""},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
-			reason := tt.want[strings.LastIndex(tt.want, ","):]
-			timeout := 300 * time.Millisecond
-			if tt.forbid != "" {
-				timeout = time.Second // a busy computer may need a third of it for one login
-			}
+		virtual.Run(t, tt.name, func(t *testing.T) {
+			const timeout = 300 * time.Millisecond
 			s := stream(t, start(t, tt.server).prober(t, config.Strict), timeout)
 			eventually(t, s, tt.want)
 			for end := time.Now().Add(2 * timeout); tt.forbid != "" && time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 				v := verdict(s.Health(within(t, time.Second)))
-				// With a timeout as the reason, the computer was too busy to receive the answer.
-				if strings.HasPrefix(v, tt.forbid) && strings.HasSuffix(v, reason) {
+				if strings.HasPrefix(v, tt.forbid) {
 					t.Fatalf("verdict = %q", v)
 				}
 			}
@@ -439,61 +438,61 @@ func TestWhatIsNoSilence(t *testing.T) {
 // TestStreamAndTheNetwork: a closed port is level 1 at once, even while the last set is fresh. A computer that does not respond has no
 // level, however long that lasts, and also has none at the moment it responds again.
 func TestStreamAndTheNetwork(t *testing.T) {
-	t.Parallel()
-	port := servetest.Port(t, wire.Answering)
-	const timeout = 600 * time.Millisecond
-	var mute atomic.Bool // once a set was seen, which may take a busy machine several logins
-	h := handler{query: func(ctx context.Context, _ *tdsserver.Session, _ tdsserver.Request) tdsserver.Response {
-		if !mute.Load() {
-			return sets(set(1, 1, 1), nil)
-		}
-		<-ctx.Done()
-		return tdsserver.Response{}
-	}}
-	f := start(t, server{handler: h, listener: port})
-	s := stream(t, f.prober(t, config.Strict), timeout)
-	eventually(t, s, "level 0, fresh true")
-	mute.Store(true)
-	behave := func(b wire.Behaviour) {
-		t.Helper()
-		if err := port.Set(b); err != nil {
-			t.Skip(err)
-		}
-	}
-	behave(wire.Refusing)
-	if got := verdict(s.Health(within(t, 5*time.Second))); !strings.HasPrefix(got, "level 1") {
-		// The reader may not have noticed yet. Then the next call checks again.
-		eventually(t, s, "level 1, fresh true, tcp_refused")
-	}
-	eventually(t, s, "level 1, fresh false, tcp_refused")
-	behave(wire.Unanswered)
-	for end := time.Now().Add(3 * timeout); time.Now().Before(end); {
-		if v := verdict(s.Health(within(t, 4*connectTime))); strings.HasPrefix(v, "level 2") {
-			t.Fatalf("verdict = %q of a machine that does not answer", v)
-		}
-	}
-	back := time.Now()
-	behave(wire.Answering)
-	for {
-		v := verdict(s.Health(within(t, 4*connectTime)))
-		if strings.HasPrefix(v, "level 2") {
-			if after := time.Since(back); after < timeout {
-				t.Errorf("verdict = %q %v after the machine came back, want none before %v", v, after, timeout)
+	virtual.Test(t, func(t *testing.T) {
+		port := virtual.Port(t, wire.Answering)
+		const timeout = 600 * time.Millisecond
+		var mute atomic.Bool // once a set was seen
+		h := handler{query: func(ctx context.Context, _ *tdsserver.Session, _ tdsserver.Request) tdsserver.Response {
+			if !mute.Load() {
+				return sets(set(1, 1, 1), nil)
 			}
-			break
+			<-ctx.Done()
+			return tdsserver.Response{}
+		}}
+		f := start(t, server{handler: h, listener: port})
+		s := stream(t, f.prober(t, config.Strict), timeout)
+		eventually(t, s, "level 0, fresh true")
+		mute.Store(true)
+		behave := func(b wire.Behaviour) {
+			t.Helper()
+			if err := port.Set(b); err != nil {
+				t.Skip(err)
+			}
 		}
-		if time.Since(back) > 30*time.Second {
-			t.Fatalf("verdict = %q, want level 2 of one that gives no set", v)
+		behave(wire.Refusing)
+		if got := verdict(s.Health(within(t, 5*time.Second))); !strings.HasPrefix(got, "level 1") {
+			// The reader may not have noticed yet. Then the next call checks again.
+			eventually(t, s, "level 1, fresh true, tcp_refused")
 		}
-	}
-	behave(wire.Hung)
-	eventually(t, s, "level 2, fresh false, tls_timeout")
+		eventually(t, s, "level 1, fresh false, tcp_refused")
+		behave(wire.Unanswered)
+		for end := time.Now().Add(3 * timeout); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+			if v := verdict(s.Health(within(t, 4*connectTime))); strings.HasPrefix(v, "level 2") {
+				t.Fatalf("verdict = %q of a machine that does not answer", v)
+			}
+		}
+		back := time.Now()
+		behave(wire.Answering)
+		for ; ; time.Sleep(10 * time.Millisecond) {
+			v := verdict(s.Health(within(t, 4*connectTime)))
+			if strings.HasPrefix(v, "level 2") {
+				if after := time.Since(back); after < timeout {
+					t.Errorf("verdict = %q %v after the machine came back, want none before %v", v, after, timeout)
+				}
+				break
+			}
+			if time.Since(back) > 30*time.Second {
+				t.Fatalf("verdict = %q, want level 2 of one that gives no set", v)
+			}
+		}
+		behave(wire.Hung)
+		eventually(t, s, "level 2, fresh false, tls_timeout")
+	})
 }
 
 // TestRefusedPortIsNoEvidenceAboutTheProcess: a hanging SQL Server with a full accept queue refuses connections like one that has ended. An open
 // or closed existing connection shows the difference, or Windows reports it.
 func TestRefusedPortIsNoEvidenceAboutTheProcess(t *testing.T) {
-	t.Parallel()
 	const timeout = 600 * time.Millisecond
 	windows := func(p Process) func(context.Context) Process { return func(context.Context) Process { return p } }
 	for name, tt := range map[string]struct {
@@ -510,9 +509,8 @@ func TestRefusedPortIsNoEvidenceAboutTheProcess(t *testing.T) {
 		"our connection was ended":                           {wire.Refusing, nil, kindUnknown, true, "level 1, fresh false, tcp_refused"},
 		"our connection was ended, and Windows starts it":    {wire.Refusing, windows(ProcessUnknown), kindUnknown, true, "level 1, fresh false, tcp_refused"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			port := servetest.Port(t, wire.Answering)
+		virtual.Run(t, name, func(t *testing.T) {
+			port := virtual.Port(t, wire.Answering)
 			h := handler{query: func(context.Context, *tdsserver.Session, tdsserver.Request) tdsserver.Response {
 				return sets(set(1, 1, 1), nil)
 			}}
@@ -534,9 +532,8 @@ func TestRefusedPortIsNoEvidenceAboutTheProcess(t *testing.T) {
 			}
 		})
 	}
-	t.Run("nobody knows", func(t *testing.T) {
-		t.Parallel()
-		port := servetest.Port(t, wire.Answering)
+	virtual.Run(t, "nobody knows", func(t *testing.T) {
+		port := virtual.Port(t, wire.Answering)
 		s := stream(t, start(t, server{listener: port}).prober(t, config.Strict), timeout)
 		if err := port.Set(wire.Refusing); err != nil {
 			t.Skip(err)
@@ -552,11 +549,9 @@ func TestRefusedPortIsNoEvidenceAboutTheProcess(t *testing.T) {
 // TestASilentStream: a SQL Server that accepts no logins is silent if its sets stopped on a connection that is still open. If that
 // connection was closed, it is not, because existing clients may still be served.
 func TestASilentStream(t *testing.T) {
-	t.Parallel()
 	for name, killed := range map[string]bool{"it hangs": false, "its connection was killed": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			port := servetest.Port(t, wire.Answering)
+		virtual.Run(t, name, func(t *testing.T) {
+			port := virtual.Port(t, wire.Answering)
 			l := &kept{Listener: port}
 			h := handler{query: func(context.Context, *tdsserver.Session, tdsserver.Request) tdsserver.Response {
 				return sets(set(1, 1, 1), nil)
@@ -588,56 +583,52 @@ func TestASilentStream(t *testing.T) {
 // TestASilentStreamSpeaksAgain: after a hang, SQL Server serves existing clients first and has no thread for new logins. If it counted as
 // silent until a new login succeeds, a working SQL Server would be ended.
 func TestASilentStreamSpeaksAgain(t *testing.T) {
-	t.Parallel()
-	if testing.Short() {
-		t.Skip("it waits for several seconds")
-	}
-	var full atomic.Bool
-	rest := make(chan tdsserver.Result)
-	h := handler{
-		login: func(ctx context.Context, _ tdsserver.Login) *tdsserver.Error {
-			if full.Load() {
-				<-ctx.Done()
-			}
-			return nil
-		},
-		query: func(context.Context, *tdsserver.Session, tdsserver.Request) tdsserver.Response {
-			return sets(set(1, 1, 1), rest)
-		},
-	}
-	const timeout = 2 * time.Second
-	s := stream(t, start(t, server{handler: h}).prober(t, config.Strict), timeout)
-	eventually(t, s, "level 0, fresh true")
-	full.Store(true)
-	if h := eventually(t, s, "level 2, fresh false, login_timeout"); !h.Silent {
-		t.Error("not silent where the sets ceased")
-	}
-	for range 2 { // twice, because the same connection counts again
-		rest <- set(1, 3, 1)
-		if h := eventually(t, s, "level 4, fresh true"); h.Silent || !h.Current {
-			t.Errorf("silent %t, current %t with a set on the first connection", h.Silent, h.Current)
+	virtual.Test(t, func(t *testing.T) {
+		var full atomic.Bool
+		rest := make(chan tdsserver.Result)
+		h := handler{
+			login: func(ctx context.Context, _ tdsserver.Login) *tdsserver.Error {
+				if full.Load() {
+					<-ctx.Done()
+				}
+				return nil
+			},
+			query: func(context.Context, *tdsserver.Session, tdsserver.Request) tdsserver.Response {
+				return sets(set(1, 1, 1), rest)
+			},
 		}
+		const timeout = 2 * time.Second
+		s := stream(t, start(t, server{handler: h}).prober(t, config.Strict), timeout)
+		eventually(t, s, "level 0, fresh true")
+		full.Store(true)
 		if h := eventually(t, s, "level 2, fresh false, login_timeout"); !h.Silent {
-			t.Error("not silent where the sets ceased again")
+			t.Error("not silent where the sets ceased")
 		}
-	}
-	s.mu.Lock()
-	s.silentRun.attempt.tracker.CloseAll()
-	s.mu.Unlock()
-	for end := time.Now().Add(30 * time.Second); s.Health(within(t, 100*time.Millisecond)).Silent; {
-		if time.Now().After(end) {
-			t.Fatal("silent although nobody listens any more")
+		for range 2 { // twice, because the same connection counts again
+			rest <- set(1, 3, 1)
+			if h := eventually(t, s, "level 4, fresh true"); h.Silent || !h.Current {
+				t.Errorf("silent %t, current %t with a set on the first connection", h.Silent, h.Current)
+			}
+			if h := eventually(t, s, "level 2, fresh false, login_timeout"); !h.Silent {
+				t.Error("not silent where the sets ceased again")
+			}
 		}
-	}
+		s.mu.Lock()
+		s.silentRun.attempt.tracker.CloseAll()
+		s.mu.Unlock()
+		for end := time.Now().Add(30 * time.Second); s.Health(within(t, 100*time.Millisecond)).Silent; time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatal("silent although nobody listens any more")
+			}
+		}
+	})
 }
 
 // TestTheStreamFollowsTheName to another computer. The old one may still run under another name, and neither its sets nor its silence are
 // about this instance.
 func TestTheStreamFollowsTheName(t *testing.T) {
-	t.Parallel()
 	for name, silent := range map[string]bool{"one that speaks": false, "one that is silent": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, name, func(t *testing.T) {
 			var mute atomic.Bool
 			h := handler{query: func(ctx context.Context, _ *tdsserver.Session, _ tdsserver.Request) tdsserver.Response {
 				if !mute.Load() {
@@ -654,7 +645,7 @@ func TestTheStreamFollowsTheName(t *testing.T) {
 			eventually(t, s, "level 3, fresh true")
 			mute.Store(true)
 			if silent {
-				for end := time.Now().Add(30 * time.Second); !s.Health(within(t, 100*time.Millisecond)).Silent; {
+				for end := time.Now().Add(30 * time.Second); !s.Health(within(t, 100*time.Millisecond)).Silent; time.Sleep(10 * time.Millisecond) {
 					if time.Now().After(end) {
 						t.Fatal("never silent")
 					}
@@ -689,83 +680,85 @@ func TestTheStreamFollowsTheName(t *testing.T) {
 
 // TestLoginIsNoEvidenceOfHealth: an instance that accepts logins and answers no query is silent.
 func TestLoginIsNoEvidenceOfHealth(t *testing.T) {
-	t.Parallel()
-	var mute, asked atomic.Bool
-	rest := make(chan tdsserver.Result)
-	h := handler{query: func(ctx context.Context, _ *tdsserver.Session, _ tdsserver.Request) tdsserver.Response {
-		if !mute.Load() {
-			return sets(set(1, 1, 1), rest)
+	virtual.Test(t, func(t *testing.T) {
+		var mute, asked atomic.Bool
+		rest := make(chan tdsserver.Result)
+		h := handler{query: func(ctx context.Context, _ *tdsserver.Session, _ tdsserver.Request) tdsserver.Response {
+			if !mute.Load() {
+				return sets(set(1, 1, 1), rest)
+			}
+			asked.Store(true)
+			<-ctx.Done()
+			return tdsserver.Response{}
+		}}
+		s := stream(t, start(t, server{handler: h}).prober(t, config.Strict), time.Second)
+		eventually(t, s, "level 0, fresh true")
+		for mute.Store(true); !asked.Load(); time.Sleep(10 * time.Millisecond) {
+			s.Health(within(t, 100*time.Millisecond))
 		}
-		asked.Store(true)
-		<-ctx.Done()
-		return tdsserver.Response{}
-	}}
-	s := stream(t, start(t, server{handler: h}).prober(t, config.Strict), time.Second)
-	eventually(t, s, "level 0, fresh true")
-	for mute.Store(true); !asked.Load(); time.Sleep(10 * time.Millisecond) {
-		s.Health(within(t, 100*time.Millisecond))
-	}
-	for range 30 { // over several connections
-		if h := s.Health(within(t, 100*time.Millisecond)); !h.Silent {
-			t.Fatalf("not silent with no set since %s: %v", h.Set.Received, h.Err)
+		for range 30 { // over several connections
+			if h := s.Health(within(t, 100*time.Millisecond)); !h.Silent {
+				t.Fatalf("not silent with no set since %s: %v", h.Set.Received, h.Err)
+			}
 		}
-	}
-	s.mu.Lock()
-	if p := s.idleTimeout(); p < maxMissedCalls*firstGap {
-		t.Errorf("given up after %s without a question, and there is no second one to be had", p)
-	}
-	s.idle.Stop() // as if it had expired, set before the silence
-	s.mu.Unlock()
-	s.closeIfIdle()
-	s.mu.Lock()
-	if s.run == nil || !s.idle.Stop() {
-		t.Error("closed too early, or never to be closed")
-	}
-	s.mu.Unlock()
-	rest <- set(1, 1, 1) // the first connection is still used, whichever login followed
-	if h := eventually(t, s, "level 0, fresh true"); h.Silent || !h.Current {
-		t.Errorf("silent %t, current %t with a set on the first connection", h.Silent, h.Current)
-	}
+		s.mu.Lock()
+		if p := s.idleTimeout(); p < maxMissedCalls*firstGap {
+			t.Errorf("given up after %s without a question, and there is no second one to be had", p)
+		}
+		s.idle.Stop() // as if it had expired, set before the silence
+		s.mu.Unlock()
+		s.closeIfIdle()
+		s.mu.Lock()
+		if s.run == nil || !s.idle.Stop() {
+			t.Error("closed too early, or never to be closed")
+		}
+		s.mu.Unlock()
+		rest <- set(1, 1, 1) // the first connection is still used, whichever login followed
+		if h := eventually(t, s, "level 0, fresh true"); h.Silent || !h.Current {
+			t.Errorf("silent %t, current %t with a set on the first connection", h.Silent, h.Current)
+		}
+	})
 }
 
 // TestCallersWithoutTime get no level, and do not keep other callers from getting one. Neither the port nor the progress of an attempt
 // shows anything in such a short time.
 func TestCallersWithoutTime(t *testing.T) {
-	t.Parallel()
-	over, cancel := context.WithCancel(t.Context())
-	cancel()
-	h := handler{query: func(ctx context.Context, _ *tdsserver.Session, _ tdsserver.Request) tdsserver.Response {
-		<-ctx.Done()
-		return tdsserver.Response{}
-	}}
-	s := stream(t, start(t, server{handler: h}).prober(t, config.Strict), time.Second)
-	eventually(t, s, "level 2, fresh false, query_timeout")
-	type row struct{ dueSince, acceptingSince time.Time }
-	seen := func() row {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return row{s.dueSince, s.acceptingSince}
-	}
-	before := seen()
-	for range 2 {
-		for ended := false; !ended; time.Sleep(time.Millisecond) { // so that the next call comes while an attempt begins
+	virtual.Test(t, func(t *testing.T) {
+		over, cancel := context.WithCancel(t.Context())
+		cancel()
+		h := handler{query: func(ctx context.Context, _ *tdsserver.Session, _ tdsserver.Request) tdsserver.Response {
+			<-ctx.Done()
+			return tdsserver.Response{}
+		}}
+		s := stream(t, start(t, server{handler: h}).prober(t, config.Strict), time.Second)
+		eventually(t, s, "level 2, fresh false, query_timeout")
+		type row struct{ dueSince, acceptingSince time.Time }
+		seen := func() row {
 			s.mu.Lock()
-			ended = s.run.ended
-			s.mu.Unlock()
+			defer s.mu.Unlock()
+			return row{s.dueSince, s.acceptingSince}
 		}
-		for _, ctx := range []context.Context{over, within(t, time.Millisecond)} {
-			if h := s.Health(ctx); h.Known {
-				t.Errorf("verdict of a caller without time = %q", verdict(h))
+		before := seen()
+		for range 2 {
+			for ended := false; !ended; time.Sleep(time.Millisecond) { // so that the next call comes while an attempt begins
+				s.mu.Lock()
+				ended = s.run.ended
+				s.mu.Unlock()
+			}
+			for _, ctx := range []context.Context{over, within(t, time.Millisecond)} {
+				if h := s.Health(ctx); h.Known {
+					t.Errorf("verdict of a caller without time = %q", verdict(h))
+				}
+			}
+			if after := seen(); after != before {
+				t.Fatalf("owing and accepting since %v after a caller without time, want %v", after, before)
 			}
 		}
+		eventually(t, s, "level 2, fresh false, query_timeout")
 		if after := seen(); after != before {
-			t.Fatalf("owing and accepting since %v after a caller without time, want %v", after, before)
+			t.Errorf("owing and accepting since %v in the end, want %v", after, before)
 		}
-	}
-	eventually(t, s, "level 2, fresh false, query_timeout")
-	if after := seen(); after != before {
-		t.Errorf("owing and accepting since %v in the end, want %v", after, before)
-	}
+	})
 }
 
 // TestFigures reads the data of SQL Server, and tolerates invalid data.
@@ -818,22 +811,23 @@ func TestTooLargeAnAnswer(t *testing.T) {
 
 // TestALateSetIsReportedOnce: SQL Server sends one set, and later a second one.
 func TestALateSetIsReportedOnce(t *testing.T) {
-	t.Parallel()
-	rest := make(chan tdsserver.Result)
-	h := handler{query: func(context.Context, *tdsserver.Session, tdsserver.Request) tdsserver.Response {
-		return sets(set(1, 1, 1), rest)
-	}}
-	s := stream(t, start(t, server{handler: h}).prober(t, config.Strict), time.Minute)
-	s.interval = 50 * time.Millisecond
-	late := make(chan struct{}, 10)
-	s.OnLate(func() { late <- struct{}{} })
-	if got := s.Health(within(t, time.Minute)); got.Set.Received.IsZero() {
-		t.Fatalf("no set: %v", got.Err)
-	}
-	<-late
-	rest <- set(1, 1, 1)
-	<-late
-	if len(late) > 0 {
-		t.Errorf("%d more calls, want one for each set", len(late))
-	}
+	virtual.Test(t, func(t *testing.T) {
+		rest := make(chan tdsserver.Result)
+		h := handler{query: func(context.Context, *tdsserver.Session, tdsserver.Request) tdsserver.Response {
+			return sets(set(1, 1, 1), rest)
+		}}
+		s := stream(t, start(t, server{handler: h}).prober(t, config.Strict), time.Minute)
+		s.interval = 50 * time.Millisecond
+		late := make(chan struct{}, 10)
+		s.OnLate(func() { late <- struct{}{} })
+		if got := s.Health(within(t, time.Minute)); got.Set.Received.IsZero() {
+			t.Fatalf("no set: %v", got.Err)
+		}
+		<-late
+		rest <- set(1, 1, 1)
+		<-late
+		if len(late) > 0 {
+			t.Errorf("%d more calls, want one for each set", len(late))
+		}
+	})
 }

@@ -13,36 +13,30 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/sspi"
-	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // TestWhoWaitsForAnotherLoginWasNotRefused: until a password has been accepted once, logins wait for each other for a moment. If that uses
 // up a caller's time, the password does not count as wrong: this SQL Server or another one is silent.
 func TestWhoWaitsForAnotherLoginWasNotRefused(t *testing.T) {
-	t.Parallel()
 	for _, tc := range []struct {
 		name, silent string // empty for the one that is probed
 		want         dial.Reason
 	}{{"the same server", "", dial.LoginTimeout}, {"another server of the domain", "SQL02:1433", dial.ProviderHung}} {
-		t.Run(tc.name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, tc.name, func(t *testing.T) {
 			f := start(t, server{})
 			silent := tc.silent
 			if silent == "" {
 				silent = f.addr
 			}
-			var got Availability
-			for range 20 { // a busy computer may not even connect in this time
-				k := lockout.New(lockout.Domain, log.NewNopLogger())
-				p := f.prober(t, config.Strict, func(o *Options) { o.Target.Lockout = k })
-				if _, err := k.Try(t.Context(), silent, password); err != nil {
-					t.Fatal(err)
-				}
-				if got = p.Availability(within(t, 100*time.Millisecond)); got.Reason == tc.want && !got.Up {
-					return
-				}
+			k := lockout.New(lockout.Domain, log.NewNopLogger())
+			p := f.prober(t, config.Strict, func(o *Options) { o.Target.Lockout = k })
+			if _, err := k.Try(t.Context(), silent, password); err != nil {
+				t.Fatal(err)
 			}
-			t.Errorf("got %+v, want %s", got, tc.want)
+			if got := p.Availability(within(t, 100*time.Millisecond)); got.Reason != tc.want || got.Up {
+				t.Errorf("got %+v, want %s", got, tc.want)
+			}
 		})
 	}
 }
@@ -50,41 +44,40 @@ func TestWhoWaitsForAnotherLoginWasNotRefused(t *testing.T) {
 // TestASilentServerDelaysNoOtherLogin: a SQL Server that accepts the connection and then says nothing has not received the password. The
 // others do not wait for it.
 func TestASilentServerDelaysNoOtherLogin(t *testing.T) {
-	t.Parallel()
-	k := lockout.New(lockout.Domain, log.NewNopLogger())
-	shared := func(o *Options) { o.Target.Lockout = k }
-	login := asNTLM(`CORP\hv-sql`, windowsSecret)
-	l := listen(t)
-	silent := fixture{addr: l.Addr().String()}.prober(t, config.Mandatory, login, shared)
-	ctx, cancel := context.WithCancel(t.Context())
-	var probes sync.WaitGroup
-	probes.Go(func() { _ = silent.Availability(ctx) })
-	defer probes.Wait()
-	defer cancel()
-	c, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	if _, err := c.Read(make([]byte, 1)); err != nil { // its PRELOGIN
-		t.Fatal(err)
-	}
-	// A healthy server that waited for the silent one would need two seconds.
-	healthy := start(t, server{integrated: accounts(t, sspi.Options{})}).prober(t, config.Mandatory, login, shared)
-	stop := servetest.Stopwatch()
-	a := healthy.Availability(within(t, time.Minute))
-	if took := stop(); !a.Up || took > 1500*time.Millisecond {
-		t.Errorf("a healthy SQL Server beside a silent one: %s, %v after %s", a.Reason, a.Err, took)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		k := lockout.New(lockout.Domain, log.NewNopLogger())
+		shared := func(o *Options) { o.Target.Lockout = k }
+		login := asNTLM(`CORP\hv-sql`, windowsSecret)
+		l := listen(t)
+		silent := fixture{addr: l.Addr().String()}.prober(t, config.Mandatory, login, shared)
+		ctx, cancel := context.WithCancel(t.Context())
+		var probes sync.WaitGroup
+		probes.Go(func() { _ = silent.Availability(ctx) })
+		defer probes.Wait()
+		defer cancel()
+		c, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if _, err := c.Read(make([]byte, 1)); err != nil { // its PRELOGIN
+			t.Fatal(err)
+		}
+		// A healthy server that waited for the silent one would need two seconds.
+		healthy := start(t, server{integrated: accounts(t, sspi.Options{})}).prober(t, config.Mandatory, login, shared)
+		began := time.Now()
+		a := healthy.Availability(within(t, time.Minute))
+		if took := time.Since(began); !a.Up || took > 1500*time.Millisecond {
+			t.Errorf("a healthy SQL Server beside a silent one: %s, %v after %s", a.Reason, a.Err, took)
+		}
+	})
 }
 
 // TestALateAnswerCounts: the domain controller checks a Windows account longer than the caller waits, and counts a wrong password in any
 // case. So the login still reads the answer: a wrong password is sent once, and the right one is not held back.
 func TestALateAnswerCounts(t *testing.T) {
-	t.Parallel()
 	for _, secret := range []string{"wrong", windowsSecret} {
-		t.Run(secret, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, secret, func(t *testing.T) {
 			var checked atomic.Int64
 			a, err := sspi.New(sspi.Options{
 				Domain: "CORP", Computer: "SQL01",
@@ -100,10 +93,8 @@ func TestALateAnswerCounts(t *testing.T) {
 			}
 			shared := func(o *Options) { o.Target.Lockout = lockout.New(lockout.Domain, log.NewNopLogger()) }
 			p := start(t, server{integrated: a}).prober(t, config.Mandatory, asNTLM(`CORP\hv-sql`, secret), shared)
-			for checked.Load() == 0 { // a busy computer may not even connect in this time
-				if a := p.Availability(within(t, 500*time.Millisecond)); a.Up || a.Reason == dial.Auth {
-					t.Errorf("the caller left before the answer, and got %s, %v", a.Reason, a.Err)
-				}
+			if a := p.Availability(within(t, 500*time.Millisecond)); a.Up || a.Reason == dial.Auth {
+				t.Errorf("the caller left before the answer, and got %s, %v", a.Reason, a.Err)
 			}
 			if n := p.Abandoned(); n != 0 {
 				t.Errorf("%d attempts count as stuck in the driver", n)

@@ -23,6 +23,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/wire"
 	"github.com/hypervigil/hypervigil/internal/test/support/kdctest"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 const (
@@ -221,7 +222,6 @@ func TestARefusedPortIsSeenWhereNoKDCAnswers(t *testing.T) {
 }
 
 func TestAServerThatHangsInTheHandshakeIsAHang(t *testing.T) {
-	t.Parallel()
 	for name, s := range map[string]server{
 		"before the challenge": {stage: func(ctx context.Context, s tdsserver.Stage) error {
 			if s == tdsserver.LoginRead {
@@ -234,7 +234,7 @@ func TestAServerThatHangsInTheHandshakeIsAHang(t *testing.T) {
 			return nil
 		}}},
 	} {
-		t.Run(name, func(t *testing.T) {
+		virtual.Run(t, name, func(t *testing.T) {
 			s.integrated = accounts(t, sspi.Options{})
 			wantHang(t, start(t, s).prober(t, config.Mandatory, asNTLM(`CORP\hv-sql`, windowsSecret)), dial.LoginTimeout, dial.PhaseLogin)
 		})
@@ -267,54 +267,56 @@ func TestASchemeIsCheckedBeforehand(t *testing.T) {
 // TestAWindowsAccountRightAfterABoot: until SQL Server reaches a domain controller, it rejects every Windows account. That counts as
 // starting and not as a wrong password, but the secret is still held back.
 func TestAWindowsAccountRightAfterABoot(t *testing.T) {
-	t.Parallel()
-	port := servetest.Port(t, wire.Answering)
-	var alone atomic.Bool
-	m := &model{more: func(s *sqlengine.Snapshot) { s.NoDomain = alone.Load() }}
-	p := start(t, server{model: m, listener: port, integrated: accounts(t, sspi.Options{})}).prober(t, config.Mandatory, asNTLM(`CORP\hv-sql`, windowsSecret),
-		func(o *Options) { o.Target.Lockout = lockout.New(lockout.Domain, log.NewNopLogger()) })
-	if a := p.Availability(within(t, 5*time.Second)); !a.Up {
-		t.Fatalf("before the restart: %v", a.Err)
-	}
-	alone.Store(true)
-	if err := port.Set(wire.Refusing); err != nil {
-		t.Skip(err)
-	}
-	if a := p.Availability(within(t, 5*time.Second)); a.Reason != dial.Refused {
-		t.Fatalf("while it restarts: %s", a.Reason)
-	}
-	if err := port.Set(wire.Answering); err != nil {
-		t.Fatal(err)
-	}
-	for n := range 2 { // the second login is held back
-		if a := p.Availability(within(t, 5*time.Second)); a.Up || a.Reason != dial.Other || a.State != StateStarting || a.ErrorNumber != 18452 {
-			t.Errorf("login %d after the boot: %s, %s, %d; want a SQL Server that is starting", n, a.Reason, a.State, a.ErrorNumber)
+	virtual.Test(t, func(t *testing.T) {
+		port := virtual.Port(t, wire.Answering)
+		var alone atomic.Bool
+		m := &model{more: func(s *sqlengine.Snapshot) { s.NoDomain = alone.Load() }}
+		p := start(t, server{model: m, listener: port, integrated: accounts(t, sspi.Options{})}).prober(t, config.Mandatory, asNTLM(`CORP\hv-sql`, windowsSecret),
+			func(o *Options) { o.Target.Lockout = lockout.New(lockout.Domain, log.NewNopLogger()) })
+		if a := p.Availability(within(t, 5*time.Second)); !a.Up {
+			t.Fatalf("before the restart: %v", a.Err)
 		}
-	}
+		alone.Store(true)
+		if err := port.Set(wire.Refusing); err != nil {
+			t.Skip(err)
+		}
+		if a := p.Availability(within(t, 5*time.Second)); a.Reason != dial.Refused {
+			t.Fatalf("while it restarts: %s", a.Reason)
+		}
+		if err := port.Set(wire.Answering); err != nil {
+			t.Fatal(err)
+		}
+		for n := range 2 { // the second login is held back
+			if a := p.Availability(within(t, 5*time.Second)); a.Up || a.Reason != dial.Other || a.State != StateStarting || a.ErrorNumber != 18452 {
+				t.Errorf("login %d after the boot: %s, %s, %d; want a SQL Server that is starting", n, a.Reason, a.State, a.ErrorNumber)
+			}
+		}
+	})
 }
 
 // TestANamedInstanceRightAfterABoot: it has a new port, and is still the instance that accepted the password. So it gets its second try.
 func TestANamedInstanceRightAfterABoot(t *testing.T) {
-	t.Parallel()
-	var alone atomic.Bool
-	g := newGuestWith(t, server{integrated: accounts(t, sspi.Options{}), model: &model{more: func(s *sqlengine.Snapshot) {
-		s.InstanceName, s.NoDomain = "SALES", alone.Load()
-	}}})
-	k := lockout.New(lockout.Domain, log.NewNopLogger())
-	p := g.prober(t, asNTLM(`CORP\hv-sql`, windowsSecret), func(o *Options) { o.Target.Lockout = k })
-	wantReason(t, p, dial.Answered, "before the restart")
-	alone.Store(true)
-	g.set(t, wire.Refusing)
-	wantReason(t, p, dial.Refused, "while it restarts")
-	g.move(t)
-	g.set(t, wire.Answering)
-	for range 2 {
-		p.Availability(within(t, 5*time.Second))
-	}
-	held, ok := errors.AsType[*lockout.Blocked](k.Check(g.port.Addr().String(), windowsSecret))
-	if !ok || time.Until(held.Until) > time.Minute {
-		t.Errorf("after the rejection: %v, want that the password is held back for a minute", held)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		var alone atomic.Bool
+		g := newGuestWith(t, server{integrated: accounts(t, sspi.Options{}), model: &model{more: func(s *sqlengine.Snapshot) {
+			s.InstanceName, s.NoDomain = "SALES", alone.Load()
+		}}})
+		k := lockout.New(lockout.Domain, log.NewNopLogger())
+		p := g.prober(t, asNTLM(`CORP\hv-sql`, windowsSecret), func(o *Options) { o.Target.Lockout = k })
+		wantReason(t, p, dial.Answered, "before the restart")
+		alone.Store(true)
+		g.set(t, wire.Refusing)
+		wantReason(t, p, dial.Refused, "while it restarts")
+		g.move(t)
+		g.set(t, wire.Answering)
+		for range 2 {
+			p.Availability(within(t, 5*time.Second))
+		}
+		held, ok := errors.AsType[*lockout.Blocked](k.Check(g.port.Addr().String(), windowsSecret))
+		if !ok || time.Until(held.Until) > time.Minute {
+			t.Errorf("after the rejection: %v, want that the password is held back for a minute", held)
+		}
+	})
 }
 
 // unregistered has no ticket, because nobody has registered the service principal name.

@@ -2,7 +2,6 @@ package sqlserver
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,7 +11,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/sqlengine"
 	"github.com/hypervigil/hypervigil/internal/lab/tdsserver"
-	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 func TestWhatBecomesOfASmallWrite(t *testing.T) {
@@ -105,7 +104,6 @@ func TestNoWriteOnASecondary(t *testing.T) {
 
 // TestAWriteThatHangs: SQL Server must have had enough time for the write. The rest of a probe after a slow login is not enough.
 func TestAWriteThatHangs(t *testing.T) {
-	t.Parallel()
 	silent := func(ctx context.Context, _ *tdsserver.Session, _ tdsserver.Request) tdsserver.Response {
 		<-ctx.Done()
 		return tdsserver.Response{}
@@ -120,22 +118,15 @@ func TestAWriteThatHangs(t *testing.T) {
 		"for a moment": {nil, 300 * time.Millisecond, WriteUnknown, dial.QueryTimeout},
 		"not begun":    {holding(tdsserver.LoginRead), time.Second, WriteUnknown, dial.LoginTimeout},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, name, func(t *testing.T) {
 			p := start(t, server{handler: handler{query: silent}, stage: tt.stage}).prober(t, config.Strict)
-			var problem error
-			for range tries {
-				ctx := within(t, tt.within)
-				stop := servetest.Late(ctx)
-				got := p.Writer(config.Table{Database: "sales", Schema: "dbo", Name: "w"}).Write(ctx)
-				late := stop()
-				wantNothingLeft(t, p)
-				if got.State == tt.state && got.Reason == tt.reason && late <= lateness {
-					return
-				}
-				problem = fmt.Errorf("returned %v after its deadline with %+v, want state %d and reason %q within %v", late, got, tt.state, tt.reason, lateness)
+			began := time.Now()
+			got := p.Writer(config.Table{Database: "sales", Schema: "dbo", Name: "w"}).Write(within(t, tt.within))
+			late := time.Since(began) - tt.within
+			if got.State != tt.state || got.Reason != tt.reason || late > lateness {
+				t.Errorf("returned %v after its deadline with %+v, want state %d and reason %q within %v", late, got, tt.state, tt.reason, lateness)
 			}
-			t.Error(problem)
+			wantNothingLeft(t, p)
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // vmOf returns the VM of a group on a node.
@@ -60,25 +61,23 @@ func (f *fixture) await(t *testing.T, ok func(*model.Model) bool) {
 }
 
 func TestLabRestartsOfAVirtualMachine(t *testing.T) {
-	t.Parallel()
 	tests := []struct {
 		name, fault string
-		do          func(h *wmi.Host, id string) (wmi.Outcome, error)
+		do          func(ctx context.Context, h *wmi.Host, id string) (wmi.Outcome, error)
 		code        uint32
 	}{
-		{"reset", model.GuestHang, func(h *wmi.Host, id string) (wmi.Outcome, error) {
-			return h.ResetVM(t.Context(), id, time.Time{})
+		{"reset", model.GuestHang, func(ctx context.Context, h *wmi.Host, id string) (wmi.Outcome, error) {
+			return h.ResetVM(ctx, id, time.Time{})
 		}, wmi.JobStarted},
-		{"interrupt", model.GuestHang, func(h *wmi.Host, id string) (wmi.Outcome, error) {
-			return h.InjectNMI(t.Context(), id, time.Time{})
+		{"interrupt", model.GuestHang, func(ctx context.Context, h *wmi.Host, id string) (wmi.Outcome, error) {
+			return h.InjectNMI(ctx, id, time.Time{})
 		}, wmi.JobStarted},
-		{"reboot", "", func(h *wmi.Host, id string) (wmi.Outcome, error) {
-			return h.RebootGuest(t.Context(), id, "test", time.Time{})
+		{"reboot", "", func(ctx context.Context, h *wmi.Host, id string) (wmi.Outcome, error) {
+			return h.RebootGuest(ctx, id, "test", time.Time{})
 		}, 0},
 	}
 	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, tt.name, func(t *testing.T) {
 			s := startLab(t)
 			h := s.operator(t, "HV1")
 			id := vmOf(t, h, "SQL01")
@@ -88,7 +87,7 @@ func TestLabRestartsOfAVirtualMachine(t *testing.T) {
 			if tt.fault != "" {
 				s.inject(t, model.Request{Fault: tt.fault, VM: "SQL01"})
 			}
-			o, err := tt.do(h, id)
+			o, err := tt.do(t.Context(), h, id)
 			if err != nil || !o.Sent || !o.Answered || o.Unknown || o.Code != tt.code || (o.Job == "") == (tt.code == wmi.JobStarted) {
 				t.Fatalf("%+v, %v; want return value %d, with a job where it is 4096", o, err, tt.code)
 			}
@@ -116,60 +115,62 @@ func TestLabRestartsOfAVirtualMachine(t *testing.T) {
 }
 
 func TestLabJobsThatFail(t *testing.T) {
-	t.Parallel()
-	s := startLab(t)
-	h := s.operator(t, "HV1")
-	id := vmOf(t, h, "SQL01")
-	if _, err := s.lab.Inject(model.Request{Fault: model.JobsFail, VM: "SQL01"}); err != nil {
-		t.Fatal(err)
-	}
-	o, err := h.ResetVM(t.Context(), id, time.Time{})
-	if err != nil || o.Code != wmi.JobStarted {
-		t.Fatalf("ResetVM = %+v, %v", o, err)
-	}
-	if j := s.job(t, h, o.Job); j.State != wmi.JobException || j.ErrorCode != 32768 || j.Description == "" {
-		t.Errorf("job %+v, want an exception with its error", j)
-	}
-	if _, err := h.Job(t.Context(), "00000000-0000-4000-A000-000000000000"); !errors.Is(err, wmi.ErrNotFound) {
-		t.Errorf("a job that never was: %v, want ErrNotFound", err)
-	}
-	if o, err := h.RebootGuest(t.Context(), id, "test", time.Time{}); err != nil || o.Code != 32768 {
-		t.Errorf("RebootGuest = %+v, %v; want 32768", o, err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		s := startLab(t)
+		h := s.operator(t, "HV1")
+		id := vmOf(t, h, "SQL01")
+		if _, err := s.lab.Inject(model.Request{Fault: model.JobsFail, VM: "SQL01"}); err != nil {
+			t.Fatal(err)
+		}
+		o, err := h.ResetVM(t.Context(), id, time.Time{})
+		if err != nil || o.Code != wmi.JobStarted {
+			t.Fatalf("ResetVM = %+v, %v", o, err)
+		}
+		if j := s.job(t, h, o.Job); j.State != wmi.JobException || j.ErrorCode != 32768 || j.Description == "" {
+			t.Errorf("job %+v, want an exception with its error", j)
+		}
+		if _, err := h.Job(t.Context(), "00000000-0000-4000-A000-000000000000"); !errors.Is(err, wmi.ErrNotFound) {
+			t.Errorf("a job that never was: %v, want ErrNotFound", err)
+		}
+		if o, err := h.RebootGuest(t.Context(), id, "test", time.Time{}); err != nil || o.Code != 32768 {
+			t.Errorf("RebootGuest = %+v, %v; want 32768", o, err)
+		}
+	})
 }
 
 func TestLabRestartsAreBoundToTheirSource(t *testing.T) {
-	t.Parallel()
-	s := startLab(t)
-	h, other := s.operator(t, "HV1"), s.operator(t, "HV2")
-	id := vmOf(t, h, "SQL01")
-	// A node that does not own the VM has no such object, so the command certainly had no effect.
-	for name, do := range map[string]func() (wmi.Outcome, error){
-		"reset":     func() (wmi.Outcome, error) { return other.ResetVM(t.Context(), id, time.Time{}) },
-		"interrupt": func() (wmi.Outcome, error) { return other.InjectNMI(t.Context(), id, time.Time{}) },
-		"reboot":    func() (wmi.Outcome, error) { return other.RebootGuest(t.Context(), id, "test", time.Time{}) },
-	} {
-		if o, err := do(); err == nil || o != (wmi.Outcome{}) {
-			t.Errorf("%s on another node: %+v, %v; want an error, and that it counts as not sent", name, o, err)
+	virtual.Test(t, func(t *testing.T) {
+		s := startLab(t)
+		h, other := s.operator(t, "HV1"), s.operator(t, "HV2")
+		id := vmOf(t, h, "SQL01")
+		// A node that does not own the VM has no such object, so the command certainly had no effect.
+		for name, do := range map[string]func() (wmi.Outcome, error){
+			"reset":     func() (wmi.Outcome, error) { return other.ResetVM(t.Context(), id, time.Time{}) },
+			"interrupt": func() (wmi.Outcome, error) { return other.InjectNMI(t.Context(), id, time.Time{}) },
+			"reboot":    func() (wmi.Outcome, error) { return other.RebootGuest(t.Context(), id, "test", time.Time{}) },
+		} {
+			if o, err := do(); err == nil || o != (wmi.Outcome{}) {
+				t.Errorf("%s on another node: %+v, %v; want an error, and that it counts as not sent", name, o, err)
+			}
 		}
-	}
-	for name, do := range map[string]func() (wmi.Outcome, error){
-		"the host's own name": func() (wmi.Outcome, error) { return h.ResetVM(t.Context(), "HV1", time.Time{}) },
-		"no id":               func() (wmi.Outcome, error) { return h.InjectNMI(t.Context(), "", time.Time{}) },
-		"a name":              func() (wmi.Outcome, error) { return h.RebootGuest(t.Context(), "SQL01", "test", time.Time{}) },
-		"too late": func() (wmi.Outcome, error) {
-			return h.ResetVM(t.Context(), id, time.Now().Add(-time.Second))
-		},
-	} {
-		if o, err := do(); err == nil || o.Sent {
-			t.Errorf("%s: %+v, %v; want that nothing left", name, o, err)
+		for name, do := range map[string]func() (wmi.Outcome, error){
+			"the host's own name": func() (wmi.Outcome, error) { return h.ResetVM(t.Context(), "HV1", time.Time{}) },
+			"no id":               func() (wmi.Outcome, error) { return h.InjectNMI(t.Context(), "", time.Time{}) },
+			"a name":              func() (wmi.Outcome, error) { return h.RebootGuest(t.Context(), "SQL01", "test", time.Time{}) },
+			"too late": func() (wmi.Outcome, error) {
+				return h.ResetVM(t.Context(), id, time.Now().Add(-time.Second))
+			},
+		} {
+			if o, err := do(); err == nil || o.Sent {
+				t.Errorf("%s: %+v, %v; want that nothing left", name, o, err)
+			}
 		}
-	}
-	// The reader's account has no permission for commands.
-	if o, err := s.host(t, "HV1").ResetVM(t.Context(), id, time.Time{}); wmi.Reason(err) != dial.Permission || o.Unknown {
-		t.Errorf("the reader resets: %+v, %v; want it refused", o, err)
-	}
-	if n := len(s.lab.Counters().VMs["SQL01"].VMResets); n != 0 {
-		t.Errorf("%d restarts, want none", n)
-	}
+		// The reader's account has no permission for commands.
+		if o, err := s.host(t, "HV1").ResetVM(t.Context(), id, time.Time{}); wmi.Reason(err) != dial.Permission || o.Unknown {
+			t.Errorf("the reader resets: %+v, %v; want it refused", o, err)
+		}
+		if n := len(s.lab.Counters().VMs["SQL01"].VMResets); n != 0 {
+			t.Errorf("%d restarts, want none", n)
+		}
+	})
 }

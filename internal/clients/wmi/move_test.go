@@ -12,6 +12,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/wsmanserver"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // operator returns a client with the account for commands.
@@ -26,67 +27,67 @@ func (f *fixture) operator(t *testing.T, name string) *wmi.Host {
 }
 
 func TestLabPlacement(t *testing.T) {
-	t.Parallel()
-	s := startLab(t)
-	h := s.host(t, "HV2")
-	got, err := h.Placement(t.Context(), "SQL01", nil)
-	want := wmi.Placement{
-		By: "HV2", Group: "SQL01", FunctionalLevel: 10, PossibleOwners: []string{"HV1", "HV2", "HV3"}, PreferredOwners: []string{"HV1", "HV2"},
-		Nodes: []wmi.PlacementNode{{Name: "HV1", Version: 10}, {Name: "HV2", Version: 10}, {Name: "HV3", Version: 10}},
-	}
-	if diff := cmp.Diff(want, got); diff != "" || err != nil {
-		t.Errorf("Placement: %v (-want +got):\n%s", err, diff)
-	}
-	if again, err := h.Placement(t.Context(), "SQL01", []string{"Virtual Machine SQL01 of old"}); err != nil || len(again.PossibleOwners) != 3 {
-		t.Errorf("Placement with a resource that has another name by now: %v, %v, want it asked for", again.PossibleOwners, err)
-	}
-	if _, err := h.Placement(t.Context(), "no such group", nil); err == nil {
-		t.Error("Placement of a group that is not there succeeded")
-	}
-	id := vmOf(t, h, "SCVMM SQL02 Resources")
-	if memory, err := h.StartupMemory(t.Context(), id); memory != 8<<30 || err != nil {
-		t.Errorf("StartupMemory = %d, %v, want 8 GiB", memory, err)
-	}
-	if _, err := s.host(t, "HV1").StartupMemory(t.Context(), id); err == nil {
-		t.Error("StartupMemory on a host that does not have the virtual machine succeeded")
-	}
+	virtual.Test(t, func(t *testing.T) {
+		s := startLab(t)
+		h := s.host(t, "HV2")
+		got, err := h.Placement(t.Context(), "SQL01", nil)
+		want := wmi.Placement{
+			By: "HV2", Group: "SQL01", FunctionalLevel: 10, PossibleOwners: []string{"HV1", "HV2", "HV3"}, PreferredOwners: []string{"HV1", "HV2"},
+			Nodes: []wmi.PlacementNode{{Name: "HV1", Version: 10}, {Name: "HV2", Version: 10}, {Name: "HV3", Version: 10}},
+		}
+		if diff := cmp.Diff(want, got); diff != "" || err != nil {
+			t.Errorf("Placement: %v (-want +got):\n%s", err, diff)
+		}
+		if again, err := h.Placement(t.Context(), "SQL01", []string{"Virtual Machine SQL01 of old"}); err != nil || len(again.PossibleOwners) != 3 {
+			t.Errorf("Placement with a resource that has another name by now: %v, %v, want it asked for", again.PossibleOwners, err)
+		}
+		if _, err := h.Placement(t.Context(), "no such group", nil); err == nil {
+			t.Error("Placement of a group that is not there succeeded")
+		}
+		id := vmOf(t, h, "SCVMM SQL02 Resources")
+		if memory, err := h.StartupMemory(t.Context(), id); memory != 8<<30 || err != nil {
+			t.Errorf("StartupMemory = %d, %v, want 8 GiB", memory, err)
+		}
+		if _, err := s.host(t, "HV1").StartupMemory(t.Context(), id); err == nil {
+			t.Error("StartupMemory on a host that does not have the virtual machine succeeded")
+		}
+	})
 }
 
 // TestLabMovesTakeTurns: a node takes part in one live migration at a time, and a second one waits instead of failing.
 func TestLabMovesTakeTurns(t *testing.T) {
-	t.Parallel()
-	s := startLab(t)
-	h := s.operator(t, "HV3")
-	first, second := "SQL01", "SQL04"
-	for _, group := range []string{first, second} {
-		if o, err := h.MoveGroup(t.Context(), group, "HV3", wmi.VMLiveMigration, time.Time{}); o.Code != uint32(wmi.GroupIOPending) || err != nil {
-			t.Fatalf("MoveGroup of %s = %+v, %v, want it accepted", group, o, err)
+	virtual.Test(t, func(t *testing.T) {
+		s := startLab(t)
+		h := s.operator(t, "HV3")
+		first, second := "SQL01", "SQL04"
+		for _, group := range []string{first, second} {
+			if o, err := h.MoveGroup(t.Context(), group, "HV3", wmi.VMLiveMigration, time.Time{}); o.Code != uint32(wmi.GroupIOPending) || err != nil {
+				t.Fatalf("MoveGroup of %s = %+v, %v, want it accepted", group, o, err)
+			}
 		}
-	}
-	group := func(ctx context.Context) (wmi.Group, error) {
-		v, err := h.GroupView(ctx, second)
-		g, _ := v.Group(second)
-		return g, err
-	}
-	if g, err := group(t.Context()); g.Status&wmi.GroupWaitingInQueueForMove == 0 || g.State != wmi.GroupOnline || err != nil {
-		t.Errorf("the second group is %+v, %v, want it online and in the queue", g, err)
-	}
-	source := s.host(t, "HV1")
-	if percent, err := source.Migrated(t.Context(), vmOf(t, source, first)); percent >= 100 || err != nil {
-		t.Errorf("Migrated = %d, %v, want a part", percent, err)
-	}
-	if _, err := source.Migrated(t.Context(), vmOf(t, source, second)); !errors.Is(err, wmi.ErrNotFound) {
-		t.Errorf("Migrated of one that waits = %v, want none", err)
-	}
-	await(t, "group", group, func(g wmi.Group) bool { return g.Owner == "HV3" && g.State == wmi.GroupOnline })
+		group := func(ctx context.Context) (wmi.Group, error) {
+			v, err := h.GroupView(ctx, second)
+			g, _ := v.Group(second)
+			return g, err
+		}
+		if g, err := group(t.Context()); g.Status&wmi.GroupWaitingInQueueForMove == 0 || g.State != wmi.GroupOnline || err != nil {
+			t.Errorf("the second group is %+v, %v, want it online and in the queue", g, err)
+		}
+		source := s.host(t, "HV1")
+		if percent, err := source.Migrated(t.Context(), vmOf(t, source, first)); percent >= 100 || err != nil {
+			t.Errorf("Migrated = %d, %v, want a part", percent, err)
+		}
+		if _, err := source.Migrated(t.Context(), vmOf(t, source, second)); !errors.Is(err, wmi.ErrNotFound) {
+			t.Errorf("Migrated of one that waits = %v, want none", err)
+		}
+		await(t, "group", group, func(g wmi.Group) bool { return g.Owner == "HV3" && g.State == wmi.GroupOnline })
+	})
 }
 
 // TestLabMoves checks the responses of the cluster, in all formats of its errors, and their results.
 func TestLabMoves(t *testing.T) {
-	t.Parallel()
 	for _, shape := range wsmanserver.FaultShapes() {
-		t.Run(shape.String(), func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, shape.String(), func(t *testing.T) {
 			testMoves(t, startLabWith(t, lab.Options{Faults: shape}))
 		})
 	}

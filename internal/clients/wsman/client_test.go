@@ -28,6 +28,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/lab/wire"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -93,7 +94,7 @@ type fakeServer struct {
 func newFakeServer(t testing.TB, answer func(n int, body string) (int, string)) *fakeServer {
 	t.Helper()
 	s := &fakeServer{id: newIdentity(t), answer: answer}
-	s.Server = httptest.NewUnstartedServer(s)
+	s.Server = virtual.Unstarted(t, s)
 	s.TLS = &tls.Config{Certificates: []tls.Certificate{s.id.server}, ClientCAs: s.id.pool, ClientAuth: tls.VerifyClientCertIfGiven}
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	s.Config.ConnState = func(_ net.Conn, st http.ConnState) {
@@ -104,7 +105,6 @@ func newFakeServer(t testing.TB, answer func(n int, body string) (int, string)) 
 		}
 	}
 	s.StartTLS()
-	t.Cleanup(s.Server.Close)
 	return s
 }
 

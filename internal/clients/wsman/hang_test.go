@@ -17,7 +17,9 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/lab/wire"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // rawServer calls serve for each connection. It ends with the test.
@@ -29,7 +31,7 @@ type rawServer struct {
 // newRawServer starts a server. serve must return when the connection is closed.
 func newRawServer(t *testing.T, serve func(id identity, c net.Conn)) *rawServer {
 	t.Helper()
-	port := servetest.Port(t, wire.Answering)
+	port := virtual.Port(t, wire.Answering)
 	s := &rawServer{id: newIdentity(t), port: port}
 	var (
 		wg    sync.WaitGroup
@@ -123,21 +125,7 @@ func endsInTime(t *testing.T, after time.Duration, f func(ctx context.Context) e
 	return err
 }
 
-// reaches repeats endsInTime until the error is as wanted, with more time in each try: a busy machine may not reach the point of a call that
-// a test is about. It returns the last error.
-func reaches(t *testing.T, after time.Duration, want func(error) bool, f func(ctx context.Context) error) error {
-	t.Helper()
-	err := endsInTime(t, after, f)
-	for ; !want(err) && after < 10*time.Second; err = endsInTime(t, after, f) {
-		after *= 2
-	}
-	return err
-}
-
-func works(err error) bool { return err == nil }
-
 func TestEveryStageOfSilenceEndsAtTheDeadline(t *testing.T) {
-	t.Parallel()
 	for name, tc := range map[string]struct {
 		behaviour wire.Behaviour
 		serve     func(identity, net.Conn)
@@ -163,21 +151,19 @@ func TestEveryStageOfSilenceEndsAtTheDeadline(t *testing.T) {
 			silent(c)
 		}), dial.QueryTimeout, true},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, name, func(t *testing.T) {
 			s := newRawServer(t, tc.serve)
 			servetest.Set(t, s.port, tc.behaviour)
 			c := s.client(t)
 			const deadline = 300 * time.Millisecond
-			silentThere := func(err error) bool { return Reason(err) == tc.want }
-			err := reaches(t, deadline, silentThere, func(ctx context.Context) error {
+			err := endsInTime(t, deadline, func(ctx context.Context) error {
 				_, err := c.Identify(ctx)
 				return err
 			})
 			if got := Reason(err); got != tc.want || !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("Identify = %v, reason %q, want %q", err, got, tc.want)
 			}
-			err = reaches(t, deadline, silentThere, func(ctx context.Context) error {
+			err = endsInTime(t, deadline, func(ctx context.Context) error {
 				_, err := c.Invoke(ctx, Call{Namespace: "root/cimv2", Class: "Win32_Service", Method: "StartService"})
 				return err
 			})
@@ -351,10 +337,11 @@ func TestInvokeAvoidsAConnectionThatWasClosed(t *testing.T) {
 
 // TestWarmConnectionToADeadMachine: a timeout on an idle connection has the same reason as on a new one.
 func TestWarmConnectionToADeadMachine(t *testing.T) {
-	t.Parallel()
 	for behaviour, want := range map[wire.Behaviour]dial.Reason{wire.Unanswered: dial.TCPTimeout, wire.Hung: dial.QueryTimeout} {
-		t.Run(behaviour.String(), func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, behaviour.String(), func(t *testing.T) {
+			if behaviour == wire.Unanswered {
+				ostest.NeedLinux(t, "a view of unacknowledged data")
+			}
 			var requests sync.Map
 			s := newRawServer(t, answerTimes(10, &requests, silent))
 			c := s.client(t)
@@ -380,23 +367,24 @@ func TestWarmConnectionToADeadMachine(t *testing.T) {
 
 // TestSilentFirstAddressLeavesTimeForTheSecond also checks which of two errors is returned.
 func TestSilentFirstAddressLeavesTimeForTheSecond(t *testing.T) {
-	t.Parallel()
-	good := newFakeServer(t, always(200, fixtureIdentify))
-	dead := newRawServer(t, nil)
-	servetest.Set(t, dead.port, wire.Unanswered)
-	address := dead.port.Addr().String()
-	err := reaches(t, time.Second, works, func(ctx context.Context) error {
-		_, err := newClient(t, good.options(address, good.addr())).Identify(ctx)
-		return err
+	virtual.Test(t, func(t *testing.T) {
+		good := newFakeServer(t, always(200, fixtureIdentify))
+		dead := newRawServer(t, nil)
+		servetest.Set(t, dead.port, wire.Unanswered)
+		address := dead.port.Addr().String()
+		err := endsInTime(t, time.Second, func(ctx context.Context) error {
+			_, err := newClient(t, good.options(address, good.addr())).Identify(ctx)
+			return err
+		})
+		if err != nil {
+			t.Errorf("Identify = %v", err)
+		}
+		err = endsInTime(t, 400*time.Millisecond, func(ctx context.Context) error {
+			_, err := newClient(t, good.options(address, virtual.Port(t, wire.Refusing).Addr().String())).Identify(ctx)
+			return err
+		})
+		if got := Reason(err); got != dial.TCPTimeout {
+			t.Errorf("one silent, one refusing: %v, reason %q, want %q: a refusal of a stale address is no proof of life", err, got, dial.TCPTimeout)
+		}
 	})
-	if err != nil {
-		t.Errorf("Identify = %v", err)
-	}
-	err = endsInTime(t, 400*time.Millisecond, func(ctx context.Context) error {
-		_, err := newClient(t, good.options(address, servetest.Refusing(t))).Identify(ctx)
-		return err
-	})
-	if got := Reason(err); got != dial.TCPTimeout {
-		t.Errorf("one silent, one refusing: %v, reason %q, want %q: a refusal of a stale address is no proof of life", err, got, dial.TCPTimeout)
-	}
 }

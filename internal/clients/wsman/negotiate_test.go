@@ -31,6 +31,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/wsmanserver"
 	"github.com/hypervigil/hypervigil/internal/test/support/kdctest"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 const (
@@ -80,7 +81,7 @@ type handshakeKey struct{}
 func newNegotiator(t *testing.T, a *sspi.Acceptor, misbound bool) *negotiator {
 	t.Helper()
 	n := &negotiator{id: newIdentity(t), forget: map[string]bool{}}
-	n.Server = httptest.NewUnstartedServer(http.HandlerFunc(n.serve))
+	n.Server = virtual.Unstarted(t, http.HandlerFunc(n.serve))
 	n.TLS = &tls.Config{Certificates: []tls.Certificate{n.id.server}}
 	n.Config.ErrorLog = log.New(io.Discard, "", 0)
 	n.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
@@ -91,7 +92,6 @@ func newNegotiator(t *testing.T, a *sspi.Acceptor, misbound bool) *negotiator {
 		return context.WithValue(ctx, handshakeKey{}, a.Handshake(binding))
 	}
 	n.StartTLS()
-	t.Cleanup(n.Close)
 	return n
 }
 
@@ -103,12 +103,15 @@ func (n *negotiator) serve(w http.ResponseWriter, r *http.Request) {
 	h, _ := r.Context().Value(handshakeKey{}).(*sspi.Handshake)
 	scheme, text, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	status := http.StatusOK
+	var reply []byte
+	if scheme == "Negotiate" { // without the lock, because a slow domain controller would stop virtual time
+		token, _ := base64.StdEncoding.DecodeString(text)
+		reply, _ = h.Accept(token)
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch {
 	case scheme == "Negotiate":
-		token, _ := base64.StdEncoding.DecodeString(text)
-		reply, _ := h.Accept(token)
 		if len(reply) > 0 {
 			w.Header().Set("WWW-Authenticate", "Negotiate "+base64.StdEncoding.EncodeToString(reply))
 		} else if h.User() == "" {
@@ -608,12 +611,10 @@ func TestAnErrorBeforeThePasswordProvesNothing(t *testing.T) {
 // TestALateAnswerCounts: the domain controller checks the password longer than the caller waits, and counts a wrong one in any case. So the
 // login still reads the answer: a wrong password is sent once, and the right one is not held back.
 func TestALateAnswerCounts(t *testing.T) {
-	t.Parallel()
 	const delay, impatience = 400 * time.Millisecond, 200 * time.Millisecond
 	for _, scheme := range []string{"https", "http"} {
 		for _, password := range []string{"wrong", accountPass} {
-			t.Run(scheme+" "+password, func(t *testing.T) {
-				t.Parallel()
+			virtual.Run(t, scheme+" "+password, func(t *testing.T) {
 				var rejected, slow atomic.Int64
 				a, err := sspi.New(sspi.Options{
 					Domain: "CORP", Computer: "HV1", Rejected: func() { rejected.Add(1) },
@@ -638,13 +639,11 @@ func TestALateAnswerCounts(t *testing.T) {
 					o.Addresses = []string{newTampered(t, a).URL}
 				}
 				c := clientOf(t, o)
-				for slow.Load() == 0 { // a busy computer may not even connect in this time
-					ctx, cancel := context.WithTimeout(t.Context(), impatience)
-					if _, err := c.Identify(ctx); Reason(err) == dial.Auth {
-						t.Errorf("the caller left before the answer, and got %v", err)
-					}
-					cancel()
+				ctx, cancel := context.WithTimeout(t.Context(), impatience)
+				if _, err := c.Identify(ctx); Reason(err) == dial.Auth {
+					t.Errorf("the caller left before the answer, and got %v", err)
 				}
+				cancel()
 				for range 3 {
 					if _, err = c.Identify(t.Context()); (err == nil) != (password == accountPass) {
 						t.Errorf("Identify = %v", err)

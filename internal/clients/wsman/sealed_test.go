@@ -23,6 +23,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/lab/sspi"
 	"github.com/hypervigil/hypervigil/internal/test/support/kdctest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // answer is a response before an attacker changes it.
@@ -58,13 +59,12 @@ type line struct {
 func newTampered(t *testing.T, a *sspi.Acceptor) *tampered {
 	t.Helper()
 	m := &tampered{}
-	m.Server = httptest.NewUnstartedServer(http.HandlerFunc(m.serve))
+	m.Server = virtual.Unstarted(t, http.HandlerFunc(m.serve))
 	m.Config.ErrorLog = log.New(io.Discard, "", 0)
 	m.Config.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
 		return context.WithValue(ctx, handshakeKey{}, &line{handshake: a.Handshake(nil)})
 	}
 	m.Start()
-	t.Cleanup(m.Close)
 	return m
 }
 
@@ -74,13 +74,17 @@ func (t *tampered) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	l, _ := r.Context().Value(handshakeKey{}).(*line)
+	_, token, isLogin := strings.Cut(r.Header.Get("Authorization"), " ")
+	var reply []byte
+	if isLogin { // without the lock, because a slow domain controller would stop virtual time
+		raw, _ := base64.StdEncoding.DecodeString(token)
+		reply, _ = l.handshake.Accept(raw)
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a := answer{status: http.StatusOK}
-	if _, token, ok := strings.Cut(r.Header.Get("Authorization"), " "); ok {
+	if isLogin {
 		t.logins++
-		raw, _ := base64.StdEncoding.DecodeString(token)
-		reply, _ := l.handshake.Accept(raw)
 		w.Header().Set("WWW-Authenticate", strings.TrimSpace("Negotiate "+base64.StdEncoding.EncodeToString(reply)))
 		if l.handshake.User() == "" {
 			a.status = http.StatusUnauthorized
@@ -412,7 +416,7 @@ func TestASilentLoginLeavesTimeForTheNextAddress(t *testing.T) {
 				t.Fatal(err)
 			}
 			c.endpoints = append([]*endpoint{first}, c.endpoints...)
-			err = reaches(t, 2*time.Second, works, func(ctx context.Context) error {
+			err = endsInTime(t, 20*time.Second, func(ctx context.Context) error {
 				_, err := c.Invoke(ctx, command)
 				return err
 			})

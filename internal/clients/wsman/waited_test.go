@@ -10,15 +10,14 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/clients/auth/lockout"
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // TestWhoWaitsForAnotherLoginWasNotRefused: the timeout of another login is not a rejected password.
 func TestWhoWaitsForAnotherLoginWasNotRefused(t *testing.T) {
-	t.Parallel()
-	for silent, want := range map[string]dial.Reason{"HV1": dial.LoginTimeout, "HV2": dial.Other} {
-		s := newFakeServer(t, always(200, fixtureIdentify))
-		var got *Error
-		for range 20 { // with little time, a busy test machine may not even connect
+	virtual.Test(t, func(t *testing.T) {
+		for silent, want := range map[string]dial.Reason{"HV1": dial.LoginTimeout, "HV2": dial.Other} {
+			s := newFakeServer(t, always(200, fixtureIdentify))
 			o := s.options()
 			o.Peer, o.Lockout = "HV1", lockout.New(lockout.Domain, kitlog.NewNopLogger())
 			c := newClient(t, o)
@@ -32,12 +31,9 @@ func TestWhoWaitsForAnotherLoginWasNotRefused(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 			_, err = c.Identify(ctx)
 			cancel()
-			if errors.As(err, &got) && got.Cause == want {
-				break
+			if got, ok := errors.AsType[*Error](err); !ok || got.Cause != want {
+				t.Errorf("%s is silent: %v, want %s", silent, err, want)
 			}
 		}
-		if got == nil || got.Cause != want {
-			t.Errorf("%s is silent: %v, want %s", silent, got, want)
-		}
-	}
+	})
 }

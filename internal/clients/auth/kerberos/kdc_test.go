@@ -3,7 +3,6 @@ package kerberos
 import (
 	"context"
 	"errors"
-	"net"
 	"os"
 	"strings"
 	"testing"
@@ -15,8 +14,10 @@ import (
 	"github.com/jcmturner/gokrb5/v8/spnego"
 	"go.uber.org/goleak"
 
+	"github.com/hypervigil/hypervigil/internal/lab/wire"
 	"github.com/hypervigil/hypervigil/internal/test/support/kdctest"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 func TestMain(m *testing.M) {
@@ -189,12 +190,7 @@ func TestAKeytabThatCannotProveTheAccount(t *testing.T) {
 // silentAddress is one that accepts connections and says nothing.
 func silentAddress(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	return l.Addr().String()
+	return virtual.Port(t, wire.Hung).Addr().String()
 }
 
 // kdcConfig is a krb5.conf with one KDC.
@@ -209,23 +205,24 @@ func kdcConfig(t *testing.T, address string) string {
 }
 
 func TestAKDCThatHangsIsBoundedByTheCallersDeadline(t *testing.T) {
-	t.Parallel()
-	c := client(t, Options{Username: "hv-reader", ConfigFile: kdcConfig(t, silentAddress(t)), Password: password(secret)})
-	if err := c.Keep(spn); err != nil {
-		t.Fatal(err)
-	}
-	for range 3 {
-		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		stop := servetest.Late(ctx)
-		_, err := c.Token(ctx, spn, nil)
-		late := stop()
-		cancel()
-		var k *Error
-		if !errors.As(err, &k) || k.Cause != Silent || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("Token says %v", err)
+	virtual.Test(t, func(t *testing.T) {
+		c := client(t, Options{Username: "hv-reader", ConfigFile: kdcConfig(t, silentAddress(t)), Password: password(secret)})
+		if err := c.Keep(spn); err != nil {
+			t.Fatal(err)
 		}
-		if late > 500*time.Millisecond {
-			t.Errorf("Token returned %s after its deadline", late)
+		for range 3 {
+			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+			stop := servetest.Late(ctx)
+			_, err := c.Token(ctx, spn, nil)
+			late := stop()
+			cancel()
+			var k *Error
+			if !errors.As(err, &k) || k.Cause != Silent || !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("Token says %v", err)
+			}
+			if late > 500*time.Millisecond {
+				t.Errorf("Token returned %s after its deadline", late)
+			}
 		}
-	}
+	})
 }
