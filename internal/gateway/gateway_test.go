@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"runtime"
 	"slices"
 	"strings"
@@ -23,6 +22,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -39,13 +39,14 @@ func labGatewayOf(t *testing.T, spec model.Spec, edit func(string) string) (*lab
 	return labGatewayAs(t, lab.Options{Spec: spec}, edit)
 }
 
-// labGatewayAs is labGateway for any lab; Dir and Logger are set here.
+// labGatewayAs is labGateway for any lab; Dir, Logger, Memory and Delays are set here.
 func labGatewayAs(t *testing.T, o lab.Options, edit func(string) string) (*lab.Lab, *gateway) {
 	t.Helper()
 	if runtime.GOOS != "linux" {
 		t.Skip("the lab's dead machines need Linux")
 	}
-	o.Dir, o.Logger = t.TempDir(), log.NewNopLogger()
+	o.Dir, o.Logger, o.Memory = t.TempDir(), log.NewNopLogger(), virtual.Network()
+	o.Delays.Request = time.Millisecond // so that readings differ in their times
 	l, err := lab.Start(o)
 	if err != nil {
 		t.Fatal(err)
@@ -55,12 +56,11 @@ func labGatewayAs(t *testing.T, o lab.Options, edit func(string) string) (*lab.L
 			t.Error(err)
 		}
 	})
-	am := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	am := virtual.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write([]byte("[]"))
 	}))
-	t.Cleanup(am.Close)
-	path, err := l.Config(lab.ConfigOptions{Alertmanagers: []string{am.URL}})
+	path, err := l.Config(lab.ConfigOptions{Alertmanagers: []string{am}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,16 +84,6 @@ func inject(t *testing.T, l *lab.Lab, fault, vm string) {
 	}
 }
 
-// until repeats a reading until it is as wanted, a few times, and returns the last one. A busy machine may not answer within the times that
-// the product sets.
-func until[T any](read func() T, wanted func(T) bool) T {
-	v := read()
-	for tries := 0; tries < 10 && !wanted(v); tries++ {
-		v = read()
-	}
-	return v
-}
-
 // everything asks for every part about the default instance of a VM on HV1.
 func everything(vm string, timeout time.Duration) evidence.Query {
 	return evidence.Query{
@@ -107,62 +97,62 @@ func everything(vm string, timeout time.Duration) evidence.Query {
 }
 
 func TestReadOfAHealthyVirtualMachine(t *testing.T) {
-	t.Parallel()
-	_, s := labGateway(t, nil)
-	s.Sample(t.Context(), "hv-lab")
-	r := s.Read(t.Context(), everything("SQL01", 5*time.Second))
-	if !r.Alert.Known() || r.Alert.Value.Active {
-		t.Errorf("alert = %+v, want known and not active", r.Alert)
-	}
-	if l := r.Login; !l.Known() || !l.Value.Up || l.Value.MachineName != "SQL01" || l.Value.Databases["sales"] != "ONLINE" || l.Value.StartTime.IsZero() {
-		t.Errorf("login = %+v, want up on SQL01 with the state of each database", l)
-	}
-	if v := r.Service; !v.Known() || v.Value.State != wmi.ServiceRunning || v.Value.Name != "MSSQLSERVER" {
-		t.Errorf("service = %+v, want MSSQLSERVER running", v)
-	}
-	if p := r.Process; !p.Known() || p.Value.ID != r.Service.Value.ProcessID || p.Value.Created.IsZero() {
-		t.Errorf("process = %+v, want the service's own %d with its birth", p, r.Service.Value.ProcessID)
-	}
-	if d := r.Dependents; !d.Known() || len(d.Value) != 1 || d.Value[0].Name != "SQLSERVERAGENT" {
-		t.Errorf("dependents = %+v, want the agent", d)
-	}
-	if !r.Events.Known() || !r.Guest.Known() || r.Guest.Value.ComputerName != "SQL01" {
-		t.Errorf("events = %+v, guest = %+v, want both known", r.Events, r.Guest)
-	}
-	if h := r.Host; !h.Known() || h.Value.State != wmi.VMRunning || h.Value.Heartbeat != wmi.HeartbeatOK {
-		t.Errorf("host = %+v, want a running VM with its heartbeat", h)
-	}
-	if len(r.Views) != 3 {
-		t.Errorf("%d views, want one of each node", len(r.Views))
-	}
-	for node, v := range r.Views {
-		g, ok := v.Value.Group("SQL01")
-		if !v.Known() || !ok || g.Owner != "HV1" || len(v.Value.Groups) != 1 || v.Value.Info.SameSubnetThreshold == 0 {
-			t.Errorf("view of %s = %+v, want the one group, its owner and the settings", node, v)
+	virtual.Test(t, func(t *testing.T) {
+		_, s := labGateway(t, nil)
+		s.Sample(t.Context(), "hv-lab")
+		r := s.Read(t.Context(), everything("SQL01", 5*time.Second))
+		if !r.Alert.Known() || r.Alert.Value.Active {
+			t.Errorf("alert = %+v, want known and not active", r.Alert)
 		}
-	}
-	want := []evidence.Sibling{{VM: "SQL02", Owner: "HV2"}, {VM: "SQL03", Owner: "HV3"}, {VM: "SQL04", Owner: "HV2"}}
-	if diff := cmp.Diff(want, r.StormCheck.Value.Watched); diff != "" {
-		t.Errorf("siblings (-want +got):\n%s", diff)
-	}
-	for _, c := range r.StormCheck.Value.Controls {
-		if !c.OK {
-			t.Errorf("control %s does not answer: %s", c.Address, c.Reason)
+		if l := r.Login; !l.Known() || !l.Value.Up || l.Value.MachineName != "SQL01" || l.Value.Databases["sales"] != "ONLINE" || l.Value.StartTime.IsZero() {
+			t.Errorf("login = %+v, want up on SQL01 with the state of each database", l)
 		}
-	}
-	if len(r.StormCheck.Value.Controls) != 2 {
-		t.Errorf("%d controls, want 2", len(r.StormCheck.Value.Controls))
-	}
-	for name, at := range map[string]time.Time{"login": r.Login.At, "service": r.Service.At, "host": r.Host.At} {
-		if at.Before(r.Started.Add(-time.Millisecond)) || at.After(r.Finished) {
-			t.Errorf("%s is dated %s, outside of the round", name, at)
+		if v := r.Service; !v.Known() || v.Value.State != wmi.ServiceRunning || v.Value.Name != "MSSQLSERVER" {
+			t.Errorf("service = %+v, want MSSQLSERVER running", v)
 		}
-	}
+		if p := r.Process; !p.Known() || p.Value.ID != r.Service.Value.ProcessID || p.Value.Created.IsZero() {
+			t.Errorf("process = %+v, want the service's own %d with its birth", p, r.Service.Value.ProcessID)
+		}
+		if d := r.Dependents; !d.Known() || len(d.Value) != 1 || d.Value[0].Name != "SQLSERVERAGENT" {
+			t.Errorf("dependents = %+v, want the agent", d)
+		}
+		if !r.Events.Known() || !r.Guest.Known() || r.Guest.Value.ComputerName != "SQL01" {
+			t.Errorf("events = %+v, guest = %+v, want both known", r.Events, r.Guest)
+		}
+		if h := r.Host; !h.Known() || h.Value.State != wmi.VMRunning || h.Value.Heartbeat != wmi.HeartbeatOK {
+			t.Errorf("host = %+v, want a running VM with its heartbeat", h)
+		}
+		if len(r.Views) != 3 {
+			t.Errorf("%d views, want one of each node", len(r.Views))
+		}
+		for node, v := range r.Views {
+			g, ok := v.Value.Group("SQL01")
+			if !v.Known() || !ok || g.Owner != "HV1" || len(v.Value.Groups) != 1 || v.Value.Info.SameSubnetThreshold == 0 {
+				t.Errorf("view of %s = %+v, want the one group, its owner and the settings", node, v)
+			}
+		}
+		want := []evidence.Sibling{{VM: "SQL02", Owner: "HV2"}, {VM: "SQL03", Owner: "HV3"}, {VM: "SQL04", Owner: "HV2"}}
+		if diff := cmp.Diff(want, r.StormCheck.Value.Watched); diff != "" {
+			t.Errorf("siblings (-want +got):\n%s", diff)
+		}
+		for _, c := range r.StormCheck.Value.Controls {
+			if !c.OK {
+				t.Errorf("control %s does not answer: %s", c.Address, c.Reason)
+			}
+		}
+		if len(r.StormCheck.Value.Controls) != 2 {
+			t.Errorf("%d controls, want 2", len(r.StormCheck.Value.Controls))
+		}
+		for name, at := range map[string]time.Time{"login": r.Login.At, "service": r.Service.At, "host": r.Host.At} {
+			if at.Before(r.Started.Add(-time.Millisecond)) || at.After(r.Finished) {
+				t.Errorf("%s is dated %s, outside of the round", name, at)
+			}
+		}
+	})
 }
 
 // TestReadOfEachFault compares the readings of a fault with the table of G8.
 func TestReadOfEachFault(t *testing.T) {
-	t.Parallel()
 	const timeout = 3 * time.Second
 	silent := []dial.Reason{dial.TCPTimeout, dial.TLSTimeout, dial.QueryTimeout, dial.ProviderHung, dial.LoginTimeout}
 	tests := []struct {
@@ -219,8 +209,7 @@ func TestReadOfEachFault(t *testing.T) {
 		}},
 	}
 	for _, tt := range tests {
-		t.Run(tt.fault, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, tt.fault, func(t *testing.T) {
 			l, s := labGateway(t, nil)
 			inject(t, l, tt.fault, "SQL01")
 			if tt.fault == model.ServiceStop {
@@ -232,10 +221,6 @@ func TestReadOfEachFault(t *testing.T) {
 			r := s.Read(t.Context(), everything("SQL01", timeout))
 			if late := stop(); late > 500*time.Millisecond {
 				t.Errorf("the round ended %s after its deadline", late)
-			}
-			if r.Service.Known() && !r.Events.Known() { // a round does not wait for a slow log, and a later one gets the answer
-				query := everything("SQL01", timeout)
-				r = until(func() evidence.Snapshot { return s.Read(t.Context(), query) }, func(r evidence.Snapshot) bool { return r.Events.Known() })
 			}
 			if !r.Login.Known() || r.Login.Value.Up || !slices.Contains(tt.login, r.Login.Value.Reason) {
 				t.Errorf("login = %+v, want down by one of %v", r.Login, tt.login)
@@ -269,50 +254,51 @@ func waitFor(t *testing.T, l *lab.Lab, vm string, atMost time.Duration) {
 }
 
 func TestAReadBeforeACommandAsksAsTheOperatorAndOnlyWhatIsAsked(t *testing.T) {
-	t.Parallel()
-	_, s := labGateway(t, func(text string) string {
-		return strings.Replace(text, "reader: winrm-reader", "reader: broken", 1) // the reader's password is wrong
+	virtual.Test(t, func(t *testing.T) {
+		_, s := labGateway(t, func(text string) string {
+			return strings.Replace(text, "reader: winrm-reader", "reader: broken", 1) // the reader's password is wrong
+		})
+		a := everything("SQL01", 2*time.Second)
+		a.Fields = []evidence.Field{evidence.FieldService}
+		if r := s.Read(t.Context(), a); r.Service.Known() || r.Service.Failure != dial.Auth {
+			t.Errorf("service asked as the reader = %+v, want failure %s", r.Service, dial.Auth)
+		}
+		a.AsOperator = true
+		r := s.Read(t.Context(), a)
+		if !r.Service.Known() {
+			t.Errorf("service asked as the operator = %+v, want it known", r.Service)
+		}
+		if !r.Login.At.IsZero() || !r.Guest.At.IsZero() || r.Views != nil || !r.StormCheck.At.IsZero() {
+			t.Errorf("more was read than was asked: %+v", r)
+		}
 	})
-	a := everything("SQL01", 2*time.Second)
-	a.Fields = []evidence.Field{evidence.FieldService}
-	if r := s.Read(t.Context(), a); r.Service.Known() || r.Service.Failure != dial.Auth {
-		t.Errorf("service asked as the reader = %+v, want failure %s", r.Service, dial.Auth)
-	}
-	a.AsOperator = true
-	r := s.Read(t.Context(), a)
-	if !r.Service.Known() {
-		t.Errorf("service asked as the operator = %+v, want it known", r.Service)
-	}
-	if !r.Login.At.IsZero() || !r.Guest.At.IsZero() || r.Views != nil || !r.StormCheck.At.IsZero() {
-		t.Errorf("more was read than was asked: %+v", r)
-	}
 }
 
 func TestProof(t *testing.T) {
-	t.Parallel()
-	_, s := labGateway(t, nil)
-	p := s.VerifyIdentity(t.Context(), evidence.VM{Cluster: "hv-lab", Name: "SQL03"})
-	if len(p.Missing) > 0 {
-		t.Fatalf("missing: %v", p.Missing)
-	}
-	if b := p.Binding; b.Group != "SQL03" || b.VMID == "" || !wmi.SameMachineID(b.BIOSGUID, b.ProductUUID) || b.ComputerName != "SQL03" {
-		t.Errorf("binding = %+v", b)
-	}
-	if diff := cmp.Diff(map[string]string{"MSSQLSERVER": "SQL03", "REPORTING": `SQL03\REPORTING`}, p.Binding.ServerNames); diff != "" {
-		t.Errorf("server names (-want +got):\n%s", diff)
-	}
-	for instance, agent := range map[string]string{"MSSQLSERVER": "SQLSERVERAGENT", "REPORTING": "SQLAgent$REPORTING"} {
-		b := p.Baseline[instance]
-		if b.PID == 0 || b.Created.IsZero() || b.StartTime.IsZero() || b.Databases["sales"] != "ONLINE" || !slices.Equal(b.Dependents, []string{agent}) {
-			t.Errorf("baseline of %s = %+v", instance, b)
+	virtual.Test(t, func(t *testing.T) {
+		_, s := labGateway(t, nil)
+		p := s.VerifyIdentity(t.Context(), evidence.VM{Cluster: "hv-lab", Name: "SQL03"})
+		if len(p.Missing) > 0 {
+			t.Fatalf("missing: %v", p.Missing)
 		}
-	}
+		if b := p.Binding; b.Group != "SQL03" || b.VMID == "" || !wmi.SameMachineID(b.BIOSGUID, b.ProductUUID) || b.ComputerName != "SQL03" {
+			t.Errorf("binding = %+v", b)
+		}
+		if diff := cmp.Diff(map[string]string{"MSSQLSERVER": "SQL03", "REPORTING": `SQL03\REPORTING`}, p.Binding.ServerNames); diff != "" {
+			t.Errorf("server names (-want +got):\n%s", diff)
+		}
+		for instance, agent := range map[string]string{"MSSQLSERVER": "SQLSERVERAGENT", "REPORTING": "SQLAgent$REPORTING"} {
+			b := p.Baseline[instance]
+			if b.PID == 0 || b.Created.IsZero() || b.StartTime.IsZero() || b.Databases["sales"] != "ONLINE" || !slices.Equal(b.Dependents, []string{agent}) {
+				t.Errorf("baseline of %s = %+v", instance, b)
+			}
+		}
+	})
 }
 
 // TestProofNamesWhatDiffers swaps addresses, as an outdated DNS record or a copied line does: a healthy VM must never be
 // taken for the failed one (G33).
 func TestProofNamesWhatDiffers(t *testing.T) {
-	t.Parallel()
 	tests := map[string]struct {
 		change  func(*config.Config)
 		want    string
@@ -340,8 +326,7 @@ func TestProofNamesWhatDiffers(t *testing.T) {
 		}, "no address for this guest", false},
 	}
 	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, name, func(t *testing.T) {
 			_, s := labGateway(t, nil)
 			tt.change(s.config)
 			changed, err := newGateway(Options{Config: s.config, Logger: log.NewNopLogger()})
@@ -366,109 +351,116 @@ func TestProofNamesWhatDiffers(t *testing.T) {
 }
 
 func TestProofNeedsAHealthySQLServer(t *testing.T) {
-	t.Parallel()
-	l, s := labGateway(t, nil)
-	inject(t, l, model.ServiceCrash, "SQL01")
-	p := s.VerifyIdentity(t.Context(), evidence.VM{Cluster: "hv-lab", Name: "SQL01"})
-	if len(p.Missing) != 1 || !strings.Contains(p.Missing[0], "cannot log in") {
-		t.Errorf("missing = %q, want SQL Server alone", p.Missing)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		l, s := labGateway(t, nil)
+		inject(t, l, model.ServiceCrash, "SQL01")
+		p := s.VerifyIdentity(t.Context(), evidence.VM{Cluster: "hv-lab", Name: "SQL01"})
+		if len(p.Missing) != 1 || !strings.Contains(p.Missing[0], "cannot log in") {
+			t.Errorf("missing = %q, want SQL Server alone", p.Missing)
+		}
+	})
 }
 
 // TestProofGoesByALivingNode: the first node of the list is down, and takes only its share of the time.
 func TestProofGoesByALivingNode(t *testing.T) {
-	t.Parallel()
-	l, s := labGateway(t, nil)
-	inject(t, l, model.HostPowerOff, "SQL01") // HV1
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	if p := s.VerifyIdentity(ctx, evidence.VM{Cluster: "hv-lab", Name: "SQL02"}); len(p.Missing) > 0 {
-		t.Errorf("missing: %v", p.Missing)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		l, s := labGateway(t, nil)
+		inject(t, l, model.HostPowerOff, "SQL01") // HV1
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		if p := s.VerifyIdentity(ctx, evidence.VM{Cluster: "hv-lab", Name: "SQL02"}); len(p.Missing) > 0 {
+			t.Errorf("missing: %v", p.Missing)
+		}
+	})
 }
 
 func TestIsLab(t *testing.T) {
-	t.Parallel()
-	l, s := labGateway(t, nil)
-	if is, err := s.IsLab(t.Context(), "hv-lab"); !is || err != nil {
-		t.Fatalf("IsLab = %v, %v; want true", is, err)
-	}
-	inject(t, l, model.HostPowerOff, "SQL01")
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	if is, err := s.IsLab(ctx, "hv-lab"); !is || err != nil {
-		t.Errorf("IsLab with a node that is silent now = %v, %v; want true: it said so before", is, err)
-	}
-	if is, err := s.IsLab(t.Context(), "elsewhere"); is || err == nil {
-		t.Errorf("IsLab of a cluster that is not in the inventory = %v, %v; want an error", is, err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		l, s := labGateway(t, nil)
+		if is, err := s.IsLab(t.Context(), "hv-lab"); !is || err != nil {
+			t.Fatalf("IsLab = %v, %v; want true", is, err)
+		}
+		inject(t, l, model.HostPowerOff, "SQL01")
+		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		defer cancel()
+		if is, err := s.IsLab(ctx, "hv-lab"); !is || err != nil {
+			t.Errorf("IsLab with a node that is silent now = %v, %v; want true: it said so before", is, err)
+		}
+		if is, err := s.IsLab(t.Context(), "elsewhere"); is || err == nil {
+			t.Errorf("IsLab of a cluster that is not in the inventory = %v, %v; want an error", is, err)
+		}
+	})
 }
 
 func TestANodeThatNeverAnsweredIsNotTheLab(t *testing.T) {
-	t.Parallel()
-	l, s := labGateway(t, nil)
-	inject(t, l, model.HostPowerOff, "SQL01")
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	if is, err := s.IsLab(ctx, "hv-lab"); is || err == nil || !strings.Contains(err.Error(), "HV1") {
-		t.Errorf("IsLab = %v, %v; want an error that names HV1", is, err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		l, s := labGateway(t, nil)
+		inject(t, l, model.HostPowerOff, "SQL01")
+		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		defer cancel()
+		if is, err := s.IsLab(ctx, "hv-lab"); is || err == nil || !strings.Contains(err.Error(), "HV1") {
+			t.Errorf("IsLab = %v, %v; want an error that names HV1", is, err)
+		}
+	})
 }
 
 func TestCommands(t *testing.T) {
-	t.Parallel()
-	l, s := labGateway(t, nil)
-	vm := evidence.VM{Cluster: "hv-lab", Name: "SQL01"}
-	inject(t, l, model.ServiceCrash, "SQL01")
-	start := remedy.Command{Method: remedy.StartService, VM: vm, Service: "MSSQLSERVER"}
-	if r := s.Do(t.Context(), start, time.Now().Add(time.Minute)); !r.Sent || !r.Answered || r.Code != 0 || r.EndedAt.Before(r.StartedAt) {
-		t.Errorf("StartService = %+v, want 0", r)
-	}
-	if r := s.Do(t.Context(), start, time.Now().Add(time.Minute)); !r.Answered || r.Code != uint32(wmi.ServiceAlreadyRunning) {
-		t.Errorf("the second StartService = %+v, want %d", r, wmi.ServiceAlreadyRunning)
-	}
-	if r := s.Do(t.Context(), start, time.Now().Add(-time.Millisecond)); r.Sent || r.Failure != remedy.Stale {
-		t.Errorf("StartService after its moment = %+v, want it not sent as %s", r, remedy.Stale)
-	}
-	kill := remedy.Command{Method: remedy.TerminateProcess, VM: vm, PID: 4, Created: time.Now()}
-	if r := s.Do(t.Context(), kill, time.Now().Add(time.Minute)); r.Sent || r.Failure == "" {
-		t.Errorf("Terminate of a process that is not there = %+v, want it not sent", r)
-	}
-	if r := s.Do(t.Context(), remedy.Command{Method: "Win32_Process.Create", VM: vm}, time.Now().Add(time.Minute)); r.Sent || r.Failure != failMethod {
-		t.Errorf("a method that nobody knows = %+v, want %s", r, failMethod)
-	}
-	if n := len(l.Counters().VMs["SQL01"].Commands); n != 2 {
-		t.Errorf("the lab received %d commands, want 2", n)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		l, s := labGateway(t, nil)
+		vm := evidence.VM{Cluster: "hv-lab", Name: "SQL01"}
+		inject(t, l, model.ServiceCrash, "SQL01")
+		start := remedy.Command{Method: remedy.StartService, VM: vm, Service: "MSSQLSERVER"}
+		if r := s.Do(t.Context(), start, time.Now().Add(time.Minute)); !r.Sent || !r.Answered || r.Code != 0 || r.EndedAt.Before(r.StartedAt) {
+			t.Errorf("StartService = %+v, want 0", r)
+		}
+		if r := s.Do(t.Context(), start, time.Now().Add(time.Minute)); !r.Answered || r.Code != uint32(wmi.ServiceAlreadyRunning) {
+			t.Errorf("the second StartService = %+v, want %d", r, wmi.ServiceAlreadyRunning)
+		}
+		if r := s.Do(t.Context(), start, time.Now().Add(-time.Millisecond)); r.Sent || r.Failure != remedy.Stale {
+			t.Errorf("StartService after its moment = %+v, want it not sent as %s", r, remedy.Stale)
+		}
+		kill := remedy.Command{Method: remedy.TerminateProcess, VM: vm, PID: 4, Created: time.Now()}
+		if r := s.Do(t.Context(), kill, time.Now().Add(time.Minute)); r.Sent || r.Failure == "" {
+			t.Errorf("Terminate of a process that is not there = %+v, want it not sent", r)
+		}
+		if r := s.Do(t.Context(), remedy.Command{Method: "Win32_Process.Create", VM: vm}, time.Now().Add(time.Minute)); r.Sent || r.Failure != failMethod {
+			t.Errorf("a method that nobody knows = %+v, want %s", r, failMethod)
+		}
+		if n := len(l.Counters().VMs["SQL01"].Commands); n != 2 {
+			t.Errorf("the lab received %d commands, want 2", n)
+		}
+	})
 }
 
 func TestNeverTouchIsBelowEveryDecision(t *testing.T) {
-	t.Parallel()
-	l, s := labGateway(t, func(text string) string {
-		return strings.Replace(text, "receiver:\n", "receiver:\n  never_touch: [hv-lab/sql01]\n", 1)
+	virtual.Test(t, func(t *testing.T) {
+		l, s := labGateway(t, func(text string) string {
+			return strings.Replace(text, "receiver:\n", "receiver:\n  never_touch: [hv-lab/sql01]\n", 1)
+		})
+		inject(t, l, model.ServiceCrash, "SQL01")
+		r := s.Do(t.Context(), remedy.Command{Method: remedy.StartService, VM: evidence.VM{Cluster: "hv-lab", Name: "SQL01"}, Service: "MSSQLSERVER"}, time.Now().Add(time.Minute))
+		if r.Sent || r.Failure != failNeverTouch {
+			t.Errorf("Do = %+v, want it refused as %s", r, failNeverTouch)
+		}
+		if n := len(l.Counters().VMs["SQL01"].Commands); n != 0 {
+			t.Errorf("the lab received %d commands, want none", n)
+		}
 	})
-	inject(t, l, model.ServiceCrash, "SQL01")
-	r := s.Do(t.Context(), remedy.Command{Method: remedy.StartService, VM: evidence.VM{Cluster: "hv-lab", Name: "SQL01"}, Service: "MSSQLSERVER"}, time.Now().Add(time.Minute))
-	if r.Sent || r.Failure != failNeverTouch {
-		t.Errorf("Do = %+v, want it refused as %s", r, failNeverTouch)
-	}
-	if n := len(l.Counters().VMs["SQL01"].Commands); n != 0 {
-		t.Errorf("the lab received %d commands, want none", n)
-	}
 }
 
 // TestAWrongPasswordIsNoEvidence: a problem of Hypervigil's own account says nothing about SQL Server, whichever way it is
 // asked.
 func TestAWrongPasswordIsNoEvidence(t *testing.T) {
-	t.Parallel()
-	_, s := labGateway(t, func(text string) string {
-		return strings.ReplaceAll(text, "credential: sql-monitor", "credential: broken")
+	virtual.Test(t, func(t *testing.T) {
+		_, s := labGateway(t, func(text string) string {
+			return strings.ReplaceAll(text, "credential: sql-monitor", "credential: broken")
+		})
+		r := s.Read(t.Context(), everything("SQL01", time.Minute))
+		if r.Login.Known() || r.Login.Failure != dial.Auth {
+			t.Errorf("login = %+v, want not known, failure %s", r.Login, dial.Auth)
+		}
+		if strings.Contains(fmt.Sprintf("%+v", r), wrongPassword) {
+			t.Error("the password is in the reading")
+		}
 	})
-	r := s.Read(t.Context(), everything("SQL01", time.Minute))
-	if r.Login.Known() || r.Login.Failure != dial.Auth {
-		t.Errorf("login = %+v, want not known, failure %s", r.Login, dial.Auth)
-	}
-	if strings.Contains(fmt.Sprintf("%+v", r), wrongPassword) {
-		t.Error("the password is in the reading")
-	}
 }

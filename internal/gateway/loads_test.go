@@ -7,6 +7,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // TestGaugeCountsWhatRanInBetween two readings that are neither too close together nor from before a restart.
@@ -43,45 +44,47 @@ func TestGaugeCountsWhatRanInBetween(t *testing.T) {
 // TestReadOfLoads, over the network: an overloaded host is recognized after two readings, and recent answers of a node are
 // reused.
 func TestReadOfLoads(t *testing.T) {
-	t.Parallel()
-	l, s := labGateway(t, nil)
-	query := evidence.Query{
-		VM: evidence.VM{Cluster: "hv-lab", Name: "SQL01"}, Instance: evidence.NoInstance, Timeout: 5 * time.Second,
-		Fields: []evidence.Field{evidence.FieldLoads, evidence.FieldHost}, Owner: "HV1",
-	}
-	first := s.Read(t.Context(), query)
-	for node, r := range first.Loads {
-		if r.Known() || r.Failure != dial.Other {
-			t.Errorf("%s at the first reading: %+v, want nothing known yet", node, r)
+	virtual.Test(t, func(t *testing.T) {
+		l, s := labGateway(t, nil)
+		query := evidence.Query{
+			VM: evidence.VM{Cluster: "hv-lab", Name: "SQL01"}, Instance: evidence.NoInstance, Timeout: 5 * time.Second,
+			Fields: []evidence.Field{evidence.FieldLoads, evidence.FieldHost}, Owner: "HV1",
 		}
-	}
-	// As if the first reading had been made a while ago.
-	for _, g := range s.clusters["hv-lab"].gauges {
-		for n := range g.history {
-			g.history[n].at = g.history[n].at.Add(-leastLoadSpan)
+		first := s.Read(t.Context(), query)
+		for node, r := range first.Loads {
+			if r.Known() || r.Failure != dial.Other {
+				t.Errorf("%s at the first reading: %+v, want nothing known yet", node, r)
+			}
 		}
-	}
-	if _, err := l.Inject(model.Request{Fault: model.HostStarved, Node: "HV1"}); err != nil {
-		t.Fatal(err)
-	}
-	r := s.Read(t.Context(), query)
-	for began := time.Now(); r.Loads["HV1"].Value.Busy <= r.Loads["HV2"].Value.Busy && time.Since(began) < 30*time.Second; r = s.Read(t.Context(), query) {
-	}
-	if len(r.Loads) != 3 || !r.Loads["HV1"].Known() || !r.Loads["HV2"].Known() {
-		t.Fatalf("loads = %+v, want those of three nodes", r.Loads)
-	}
-	starved, calm := r.Loads["HV1"].Value, r.Loads["HV2"].Value
-	if starved.Pressure <= 1 || starved.Busy <= calm.Busy || calm.Pressure >= 1 || starved.Processors != 16 || starved.Over < leastLoadSpan {
-		t.Errorf("HV1 %+v, HV2 %+v, want HV1 starved", starved, calm)
-	}
-	if starved.VM == nil || *starved.VM < 0.06 || *starved.VM > 0.08 || calm.VM != nil || starved.All != nil {
-		t.Errorf("HV1 %+v, HV2 %+v, want the 7 %% of SQL01 on HV1 alone", starved, calm)
-	}
-	if v := r.Host.Value; v.Processors != 4 || v.Host != "HV1" {
-		t.Errorf("the virtual machine: %+v, want four processors", v)
-	}
-	query.MaxAge, query.Loads = time.Minute, []string{"HV1", "nowhere"}
-	if again := s.Read(t.Context(), query).Loads; len(again) != 1 || !again["HV1"].At.Equal(r.Loads["HV1"].At) {
-		t.Errorf("asked again: %+v, want HV1's answer of before alone", again)
-	}
+		// As if the first reading had been made a while ago.
+		for _, g := range s.clusters["hv-lab"].gauges {
+			for n := range g.history {
+				g.history[n].at = g.history[n].at.Add(-leastLoadSpan)
+			}
+		}
+		if _, err := l.Inject(model.Request{Fault: model.HostStarved, Node: "HV1"}); err != nil {
+			t.Fatal(err)
+		}
+		r := s.Read(t.Context(), query)
+		for began := time.Now(); r.Loads["HV1"].Value.Busy <= r.Loads["HV2"].Value.Busy && time.Since(began) < 30*time.Second; r = s.Read(t.Context(), query) {
+			time.Sleep(100 * time.Millisecond)
+		}
+		if len(r.Loads) != 3 || !r.Loads["HV1"].Known() || !r.Loads["HV2"].Known() {
+			t.Fatalf("loads = %+v, want those of three nodes", r.Loads)
+		}
+		starved, calm := r.Loads["HV1"].Value, r.Loads["HV2"].Value
+		if starved.Pressure <= 1 || starved.Busy <= calm.Busy || calm.Pressure >= 1 || starved.Processors != 16 || starved.Over < leastLoadSpan {
+			t.Errorf("HV1 %+v, HV2 %+v, want HV1 starved", starved, calm)
+		}
+		if starved.VM == nil || *starved.VM < 0.06 || *starved.VM > 0.08 || calm.VM != nil || starved.All != nil {
+			t.Errorf("HV1 %+v, HV2 %+v, want the 7 %% of SQL01 on HV1 alone", starved, calm)
+		}
+		if v := r.Host.Value; v.Processors != 4 || v.Host != "HV1" {
+			t.Errorf("the virtual machine: %+v, want four processors", v)
+		}
+		query.MaxAge, query.Loads = time.Minute, []string{"HV1", "nowhere"}
+		if again := s.Read(t.Context(), query).Loads; len(again) != 1 || !again["HV1"].At.Equal(r.Loads["HV1"].At) {
+			t.Errorf("asked again: %+v, want HV1's answer of before alone", again)
+		}
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/meter"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // logQuery asks for the service of SQL01 and its logs.
@@ -45,7 +46,6 @@ func injectAll(t *testing.T, l *lab.Lab, requests ...model.Request) {
 }
 
 func TestTheCauseOfAStopIsRead(t *testing.T) {
-	t.Parallel()
 	failedStart := func(leaves string) []model.Request {
 		return []model.Request{{Fault: model.StartTimeout, Component: leaves}, {Fault: model.GuestRestart}}
 	}
@@ -58,8 +58,7 @@ func TestTheCauseOfAStopIsRead(t *testing.T) {
 		"a failed start, 1077":     {failedStart(model.LeavesNeverStarted), wmi.StopFailed},
 		"no event, soon after all": {failedStart(model.LeavesNothing), wmi.StopPending},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, name, func(t *testing.T) {
 			l, s := labGateway(t, nil)
 			injectAll(t, l, tt.faults...)
 			readUntil(t, s, func(r evidence.Snapshot) bool { return r.Stop.Value.Cause == tt.want })
@@ -68,37 +67,40 @@ func TestTheCauseOfAStopIsRead(t *testing.T) {
 }
 
 func TestASnapshotOfACrashDoesNotWaitForSlowLogs(t *testing.T) {
-	t.Parallel()
-	l, s := labGateway(t, nil)
-	readUntil(t, s, func(r evidence.Snapshot) bool { return r.Events.Known() }) // an answer from before the crash must not count
-	l.SetDelays(meter.Delays{Costs: []meter.Cost{{Class: "Win32_NTLogEvent", Query: time.Hour}}})
-	injectAll(t, l, model.Request{Fault: model.ServiceCrash})
-	r := s.Read(t.Context(), logQuery(s))
-	if took := r.Finished.Sub(r.Started); !r.Service.Known() || r.Events.Detail != evidence.StillReading || r.StopEvents.Known() || took >= time.Minute {
-		t.Errorf("after %s: service = %+v, events = %+v, stop words = %+v, want only the service", took, r.Service, r.Events, r.StopEvents)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		l, s := labGateway(t, nil)
+		readUntil(t, s, func(r evidence.Snapshot) bool { return r.Events.Known() }) // an answer from before the crash must not count
+		l.SetDelays(meter.Delays{Costs: []meter.Cost{{Class: "Win32_NTLogEvent", Query: time.Hour}}})
+		injectAll(t, l, model.Request{Fault: model.ServiceCrash})
+		r := s.Read(t.Context(), logQuery(s))
+		if took := r.Finished.Sub(r.Started); !r.Service.Known() || r.Events.Detail != evidence.StillReading || r.StopEvents.Known() || took >= time.Minute {
+			t.Errorf("after %s: service = %+v, events = %+v, stop words = %+v, want only the service", took, r.Service, r.Events, r.StopEvents)
+		}
+	})
 }
 
 func TestASlowLogAnswersInALaterSnapshot(t *testing.T) {
-	t.Parallel()
-	l, s := labGateway(t, nil)
-	l.SetDelays(meter.Delays{Costs: []meter.Cost{{Class: "Win32_NTLogEvent", Query: 3 * logWait}}})
-	injectAll(t, l, model.Request{Fault: model.ServiceCrash})
-	readUntil(t, s, func(r evidence.Snapshot) bool {
-		return slices.ContainsFunc(r.Events.Value, wmi.Event.Crash) && r.StopEvents.Known()
+	virtual.Test(t, func(t *testing.T) {
+		l, s := labGateway(t, nil)
+		l.SetDelays(meter.Delays{Costs: []meter.Cost{{Class: "Win32_NTLogEvent", Query: 3 * logWait}}})
+		injectAll(t, l, model.Request{Fault: model.ServiceCrash})
+		readUntil(t, s, func(r evidence.Snapshot) bool {
+			return slices.ContainsFunc(r.Events.Value, wmi.Event.Crash) && r.StopEvents.Known()
+		})
 	})
 }
 
 func TestTheIdentityKeepsTheLastDependencies(t *testing.T) {
-	t.Parallel()
-	l, s := labGateway(t, nil)
-	vm := logQuery(s).VM
-	if id := s.VerifyIdentity(t.Context(), vm); !id.Complete() {
-		t.Fatalf("problems: %v", id.Problems())
-	}
-	l.SetDelays(meter.Delays{Costs: []meter.Cost{{Class: "Win32_DependentService", Query: time.Hour}}})
-	id := s.VerifyIdentity(t.Context(), vm)
-	if got := id.Baseline["MSSQLSERVER"].Dependents; !id.Complete() || !slices.Equal(got, []string{"SQLSERVERAGENT"}) {
-		t.Errorf("dependents = %v, problems: %v, want Agent and none", got, id.Problems())
-	}
+	virtual.Test(t, func(t *testing.T) {
+		l, s := labGateway(t, nil)
+		vm := logQuery(s).VM
+		if id := s.VerifyIdentity(t.Context(), vm); !id.Complete() {
+			t.Fatalf("problems: %v", id.Problems())
+		}
+		l.SetDelays(meter.Delays{Costs: []meter.Cost{{Class: "Win32_DependentService", Query: time.Hour}}})
+		id := s.VerifyIdentity(t.Context(), vm)
+		if got := id.Baseline["MSSQLSERVER"].Dependents; !id.Complete() || !slices.Equal(got, []string{"SQLSERVERAGENT"}) {
+			t.Errorf("dependents = %v, problems: %v, want Agent and none", got, id.Problems())
+		}
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 const (
@@ -18,28 +19,27 @@ const (
 )
 
 func TestTheProofOfServices(t *testing.T) {
-	t.Parallel()
-	_, s := labGatewayOf(t, model.Default(model.Quick()).Serving("SQL01", agent, web), func(text string) string {
-		return strings.Replace(text, "        services:\n", "        services:\n          - {name: Misspelt}\n", 1)
+	virtual.Test(t, func(t *testing.T) {
+		_, s := labGatewayOf(t, model.Default(model.Quick()).Serving("SQL01", agent, web), func(text string) string {
+			return strings.Replace(text, "        services:\n", "        services:\n          - {name: Misspelt}\n", 1)
+		})
+		p := s.VerifyIdentity(t.Context(), everything("SQL01", 0).VM)
+		if !p.Complete() {
+			t.Errorf("a service that does not exist leaves the VM unverified: %v", p.Problems())
+		}
+		if b := p.Services[agent]; b.At.IsZero() || b.OnNode || !slices.Equal(b.Required, []string{"MSSQLSERVER"}) {
+			t.Errorf("baseline of Agent = %+v, want one that runs on no cluster node and requires MSSQLSERVER", b)
+		}
+		if b := p.Services[web]; !strings.HasPrefix(b.Worked, "127.") || strings.Contains(b.Worked, "/") {
+			t.Errorf("the check of %s worked at %q, want only its host and port", web, b.Worked)
+		}
+		if b := p.Services["Misspelt"]; !b.At.IsZero() || !strings.Contains(b.Unread, "no such service") {
+			t.Errorf("baseline of a service that does not exist = %+v", b)
+		}
 	})
-	p := until(func() evidence.Identity { return s.VerifyIdentity(t.Context(), everything("SQL01", 0).VM) },
-		func(p evidence.Identity) bool { return p.Complete() && p.Services[web].Worked != "" })
-	if !p.Complete() {
-		t.Errorf("a service that does not exist leaves the VM unverified: %v", p.Problems())
-	}
-	if b := p.Services[agent]; b.At.IsZero() || b.OnNode || !slices.Equal(b.Required, []string{"MSSQLSERVER"}) {
-		t.Errorf("baseline of Agent = %+v, want one that runs on no cluster node and requires MSSQLSERVER", b)
-	}
-	if b := p.Services[web]; !strings.HasPrefix(b.Worked, "127.") || strings.Contains(b.Worked, "/") {
-		t.Errorf("the check of %s worked at %q, want only its host and port", web, b.Worked)
-	}
-	if b := p.Services["Misspelt"]; !b.At.IsZero() || !strings.Contains(b.Unread, "no such service") {
-		t.Errorf("baseline of a service that does not exist = %+v", b)
-	}
 }
 
 func TestReadOfAService(t *testing.T) {
-	t.Parallel()
 	for _, tt := range []struct {
 		fault, service string
 		reason         dial.Reason
@@ -51,8 +51,7 @@ func TestReadOfAService(t *testing.T) {
 		{model.WebCrash, web, dial.NotRunning, wmi.ServiceStopped}, // although the firewall drops its connections
 		{model.WebHang, web, dial.QueryTimeout, wmi.ServiceRunning},
 	} {
-		t.Run(tt.service+" "+tt.fault, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, tt.service+" "+tt.fault, func(t *testing.T) {
 			spec := model.Default(model.Quick()).Serving("SQL01", agent, web)
 			spec.Stealth = true
 			l, s := labGatewayOf(t, spec, nil)
@@ -67,7 +66,7 @@ func TestReadOfAService(t *testing.T) {
 					r.Service.Value.Name == tt.service && r.Service.Value.State == tt.state &&
 					len(r.Required.Value) == 1 && r.Required.Value[0].State == wmi.ServiceRunning
 			}
-			if r := until(func() evidence.Snapshot { return s.Read(t.Context(), q) }, right); !right(r) {
+			if r := s.Read(t.Context(), q); !right(r) {
 				t.Errorf("check = %+v, service = %+v, required = %+v; want %q and %s", r.Login, r.Service, r.Required, tt.reason, tt.state)
 			}
 		})
