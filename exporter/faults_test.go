@@ -1,7 +1,3 @@
-//go:build !race
-
-// With the race detector, scrapes take ten times as long and run into their timeouts.
-
 package exporter_test
 
 import (
@@ -22,7 +18,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
-	"github.com/hypervigil/hypervigil/internal/test/support/quiet"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // expected is an entry of testdata/faults.yml, which describes the fields at its beginning.
@@ -345,8 +342,10 @@ func (f *fixture) lookAll(t *testing.T, list []look, timeout func(look) float64)
 
 // TestEveryFaultInEveryModule causes every fault of the lab and compares all changes in all modules with testdata/faults.yml.
 func TestEveryFaultInEveryModule(t *testing.T) {
-	quiet.Need(t)
-	t.Parallel()
+	if testing.Short() {
+		t.Skip("it starts a lab for each fault")
+	}
+	ostest.NeedLinux(t, "a view of unacknowledged data")
 	list := expectations(t)
 	for _, f := range model.Faults() {
 		if !slices.ContainsFunc(list, func(e expected) bool { return e.Fault == f.Name }) {
@@ -355,19 +354,11 @@ func TestEveryFaultInEveryModule(t *testing.T) {
 	}
 	before := map[setting]map[look]answered{}
 	for _, of := range []setting{{}, {era: model.Era2008R2}, {group: true}} {
-		before[of] = healthy(t, of)
+		virtual.Test(t, func(t *testing.T) { before[of] = healthy(t, of) })
 	}
-	// Most of the time is spent waiting for timeouts, so more tests than processors can run in parallel.
-	var wg sync.WaitGroup
-	locations := make(chan struct{}, 6)
 	for _, e := range list {
-		wg.Go(func() {
-			locations <- struct{}{}
-			defer func() { <-locations }()
-			t.Run(e.name(), e.play(before[setting{e.Era, e.Group}]))
-		})
+		virtual.Run(t, e.name(), e.play(before[setting{e.Era, e.Group}]))
 	}
-	wg.Wait()
 }
 
 // play causes the fault and compares the changes.
@@ -393,15 +384,9 @@ func (e expected) play(before map[look]answered) func(*testing.T) {
 			}
 		}
 		s.pass(e.After)
-		var wrong []string
-		for maxWait := range 5 { // a busy machine makes silence of an answer: each look has twice the time of the one before
-			timeout := func(l look) float64 { return e.timeout(l) * float64(int(1)<<maxWait) }
-			if wrong = e.compare(before, s.lookAll(t, e.looks(), timeout)); len(wrong) == 0 {
-				return
-			}
-			s.pass(time.Second) // what is made of two looks then has all of its time under the fault
+		if wrong := e.compare(before, s.lookAll(t, e.looks(), e.timeout)); len(wrong) > 0 {
+			t.Errorf("what changes is not what testdata/faults.yml says:\n%s", strings.Join(wrong, "\n"))
 		}
-		t.Errorf("what changes is not what testdata/faults.yml says:\n%s", strings.Join(wrong, "\n"))
 	}
 }
 
@@ -432,8 +417,8 @@ const blindness = " nothing: "
 
 func isBlind(line string) bool { return strings.Contains(line, blindness) }
 
-// timeout returns the scrape timeout in seconds: long enough for responses on a busy machine, and short if none is expected. A host needs
-// time to report that its provider hangs.
+// timeout returns the scrape timeout in seconds, which is short if no response is expected. A host needs time to report that its provider
+// hangs.
 func (e expected) timeout(l look) float64 {
 	if l.module == "wsfc" && slices.Contains(e.Also, "wsfc_view_failure_reason") {
 		return 2

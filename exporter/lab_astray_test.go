@@ -8,12 +8,12 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // TestAnAddressIsNoIdentity: addresses that lead to another machine do not make that machine the configured one. A failover cluster
 // instance has a name of its own, wherever it runs.
 func TestAnAddressIsNoIdentity(t *testing.T) {
-	t.Parallel()
 	const sql01, sql02 = "SQL01/MSSQLSERVER", "SQL02/MSSQLSERVER"
 	for _, tt := range []struct {
 		name, module, target string
@@ -28,8 +28,7 @@ func TestAnAddressIsNoIdentity(t *testing.T) {
 		{"its databases", "mssql_databases", sql01, false, [][2]string{{sql01, sql02}}, []string{"mssql_database_state"}},
 		{"SQL Server and its guest", "mssql_availability", sql01, false, [][2]string{{sql01, sql02}, {"SQL01", "SQL02"}}, []string{"mssql_up"}},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, tt.name, func(t *testing.T) {
 			spec := model.Default(model.Quick())
 			if tt.clustered {
 				spec = spec.GuestClustered()

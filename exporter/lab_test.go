@@ -30,6 +30,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // fixture is a lab with an exporter.
@@ -98,10 +99,11 @@ func serveSpec(t *testing.T, spec model.Spec, o lab.ConfigOptions) *fixture {
 	return serveLab(t, lab.Options{Spec: spec}, o)
 }
 
-// serveLab is serve with lab options; it sets Dir and Logger.
+// serveLab is serve with lab options; it sets Dir, Logger, Memory and Delays.
 func serveLab(t *testing.T, of lab.Options, o lab.ConfigOptions) *fixture {
 	t.Helper()
-	of.Dir, of.Logger = t.TempDir(), log.NewNopLogger()
+	of.Dir, of.Logger, of.Memory = t.TempDir(), log.NewNopLogger(), virtual.Network()
+	of.Delays.Request = time.Millisecond // so that readings differ in their times
 	l, err := lab.Start(of)
 	if err != nil {
 		t.Fatal(err)
@@ -143,6 +145,7 @@ func serveLab(t *testing.T, of lab.Options, o lab.ConfigOptions) *fixture {
 // reload loads a changed configuration: a file that it names was written again.
 func (f *fixture) reload(t *testing.T) {
 	t.Helper()
+	time.Sleep(time.Millisecond) // so that the file gets another time
 	if err := os.Chtimes(filepath.Join(filepath.Dir(f.config), "webhook.token"), time.Time{}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
@@ -402,7 +405,6 @@ func still(change func(*model.Profile)) model.Profile {
 
 // TestFaults causes each fault and compares the metrics that decisions depend on. Connections usually exist already.
 func TestFaults(t *testing.T) {
-	t.Parallel()
 	for _, tt := range []struct {
 		name, fault string
 		profile     model.Profile
@@ -465,10 +467,9 @@ func TestFaults(t *testing.T) {
 			want:    []question{sqlWell, guestWell, hostSilent, clusterSays("HV2", "down", "", false)},
 		},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, tt.name, func(t *testing.T) {
 			if !slices.Contains([]string{"", model.SQLHang, model.GuestHang}, tt.fault) {
-				ostest.NeedDeadPorts(t)
+				ostest.NeedLinux(t, "a view of unacknowledged data")
 			}
 			s := serve(t, tt.profile, tt.config)
 			for _, q := range []question{sqlWell, guestWell, hostWell, allUp} {
@@ -499,31 +500,23 @@ func TestFaults(t *testing.T) {
 // lateness is the maximum delay of a response after its deadline.
 const lateness = 100 * time.Millisecond
 
-// query scrapes and compares. On a busy machine, responses can be late or lack their reason. The fault remains, so failed comparisons are
-// repeated, with more time each.
+// query scrapes and compares.
 func (f *fixture) query(t *testing.T, q question) {
 	t.Helper()
-	tries, timeout := 1, 30.
+	timeout := 30.
 	if q.silent {
-		tries, timeout = 10, 1
-		if q.module == "wsfc" {
-			timeout = 2 // the other nodes have to answer in it
-		}
+		timeout = 1
 	}
-	var problem []string
-	for ; tries > 0; tries, timeout = tries-1, 1.3*timeout {
-		if problem = f.check(t, q, timeout); len(problem) == 0 {
-			return
-		}
+	if problem := f.check(t, q, timeout); len(problem) > 0 {
+		t.Errorf("%s of %s: %s", q.module, q.target, strings.Join(problem, "\n"))
 	}
-	t.Errorf("%s of %s: %s", q.module, q.target, strings.Join(problem, "\n"))
 }
 
 // check scrapes once and returns the difference.
 func (f *fixture) check(t *testing.T, q question, timeout float64) (problem []string) {
 	t.Helper()
 	w, late := f.probe(t, q.module, q.target, timeout)
-	if w.Code != http.StatusOK { // on a busy machine, the exporter rightly says that it is overloaded
+	if w.Code != http.StatusOK {
 		return []string{fmt.Sprint(w.Code, " ", w.Body)}
 	}
 	all := series(t, w.Body.Bytes())

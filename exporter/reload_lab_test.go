@@ -17,12 +17,12 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // TestReloadsSendNoRejectedPasswordAgain: an administrator corrects hypervigil.yml five times while a password is wrong. SQL Server gets it
 // once, and the domain twice at most. Saving its file again allows another try.
 func TestReloadsSendNoRejectedPasswordAgain(t *testing.T) {
-	t.Parallel()
 	for _, tt := range []struct {
 		scheme                   config.Scheme
 		credential, module, name string
@@ -31,8 +31,7 @@ func TestReloadsSendNoRejectedPasswordAgain(t *testing.T) {
 		{config.Basic, "sql-monitor", "mssql_availability", "hv-lab/SQL01/MSSQLSERVER", 1},
 		{config.NTLM, "winrm-reader", "hyperv", "hv-lab/HV1", 2},
 	} {
-		t.Run(tt.credential, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, tt.credential, func(t *testing.T) {
 			s := serveLab(t, lab.Options{Spec: model.Default(still(nil)), Scheme: tt.scheme}, lab.ConfigOptions{})
 			var sent atomic.Int64
 			s.lab.Alter(lab.Alteration{Rejected: func(machine, _ string) {
@@ -59,7 +58,11 @@ func TestReloadsSendNoRejectedPasswordAgain(t *testing.T) {
 			if before < 1 || before > tt.maximum {
 				t.Errorf("the wrong password was sent %d times over five reloads, want 1 to %d", before, tt.maximum)
 			}
-			later := time.Now().Add(time.Minute)
+			info, err := os.Stat(secret) // the file system has the real clock
+			if err != nil {
+				t.Fatal(err)
+			}
+			later := info.ModTime().Add(time.Minute)
 			if err := os.Chtimes(secret, later, later); err != nil {
 				t.Fatal(err)
 			}
@@ -73,14 +76,12 @@ func TestReloadsSendNoRejectedPasswordAgain(t *testing.T) {
 
 // TestRestartsSendNoRejectedPasswordAgain, nor do crashes. Without a folder, the exporter says once that it cannot remember it.
 func TestRestartsSendNoRejectedPasswordAgain(t *testing.T) {
-	t.Parallel()
 	for _, tt := range []struct {
 		name, folder string
 		crash        bool
 		want         int64
 	}{{"restart", "", false, 1}, {"crash", "", true, 1}, {"no folder", "missing", true, 6}} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, tt.name, func(t *testing.T) {
 			s := serveLab(t, lab.Options{Spec: model.Default(still(nil))}, lab.ConfigOptions{})
 			var sent atomic.Int64
 			s.lab.Alter(lab.Alteration{Rejected: func(machine, _ string) {

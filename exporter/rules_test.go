@@ -11,6 +11,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 	"github.com/hypervigil/hypervigil/rules"
 )
 
@@ -58,53 +59,54 @@ var absent = map[string]string{
 // TestRulesReadWhatIsExported probes all targets of a healthy lab. Every series that the rules select must exist with the selected labels.
 // State sets contain all their states, so this also covers faults.
 func TestRulesReadWhatIsExported(t *testing.T) {
-	t.Parallel()
-	spec := withServices()
-	spec.AvailabilityGroups = []model.AvailabilityGroup{{Name: "AG1", Replicas: []string{"SQL01/MSSQLSERVER", "SQL02/MSSQLSERVER"}}}
-	s := serveSpec(t, spec, lab.ConfigOptions{})
-	s.get(http.MethodGet, "/sd?module=unknown", nil) // a rule counts those that are refused
-	exported := series(t, s.get(http.MethodGet, "/metrics", nil).Body.Bytes())
-	performance := question{module: "hyperv_performance", target: hostWell.target} // twice: a ratio is of two readings
-	application := question{module: "application", target: "hv-lab/SQL04"}
-	state, check := question{module: "service_state", target: "hv-lab/SQL04"}, question{module: "service_check", target: "hv-lab/SQL04"}
-	for _, q := range []question{state, check, sqlWell, {module: "mssql_diagnostics", target: sqlWell.target}, {module: "mssql_databases", target: sqlWell.target}, {module: "mssql_performance", target: sqlWell.target}, {module: "mssql_storage", target: sqlWell.target}, {module: "writes", target: sqlWell.target}, {module: "hyperv_events", target: hostWell.target}, performance, performance, application, guestWell, hostWell, allUp} {
-		all, _ := s.scrape(t, q.module, q.target, 30)
-		for name, lines := range all {
-			for _, line := range lines {
-				exported[name] = append(exported[name], line+` job="`+q.module+`"`) // Prometheus adds this label
+	virtual.Test(t, func(t *testing.T) {
+		spec := withServices()
+		spec.AvailabilityGroups = []model.AvailabilityGroup{{Name: "AG1", Replicas: []string{"SQL01/MSSQLSERVER", "SQL02/MSSQLSERVER"}}}
+		s := serveSpec(t, spec, lab.ConfigOptions{})
+		s.get(http.MethodGet, "/sd?module=unknown", nil) // a rule counts those that are refused
+		exported := series(t, s.get(http.MethodGet, "/metrics", nil).Body.Bytes())
+		performance := question{module: "hyperv_performance", target: hostWell.target} // twice: a ratio is of two readings
+		application := question{module: "application", target: "hv-lab/SQL04"}
+		state, check := question{module: "service_state", target: "hv-lab/SQL04"}, question{module: "service_check", target: "hv-lab/SQL04"}
+		for _, q := range []question{state, check, sqlWell, {module: "mssql_diagnostics", target: sqlWell.target}, {module: "mssql_databases", target: sqlWell.target}, {module: "mssql_performance", target: sqlWell.target}, {module: "mssql_storage", target: sqlWell.target}, {module: "writes", target: sqlWell.target}, {module: "hyperv_events", target: hostWell.target}, performance, performance, application, guestWell, hostWell, allUp} {
+			all, _ := s.scrape(t, q.module, q.target, 30)
+			for name, lines := range all {
+				for _, line := range lines {
+					exported[name] = append(exported[name], line+` job="`+q.module+`"`) // Prometheus adds this label
+				}
 			}
 		}
-	}
-	for _, layer := range []config.Layer{config.LayerHost, config.LayerWindows} {
-		for name, lines := range exportedOn(t, layer) {
-			exported[name] = append(exported[name], lines...)
-		}
-	}
-	for _, speed := range rules.Speeds() {
-		file, err := rules.Generate(speed)
-		if err != nil {
-			t.Fatal(err)
-		}
-		read := 0
-		for line := range strings.Lines(string(file)) {
-			if strings.HasPrefix(strings.TrimSpace(line), "#") || strings.Contains(line, "runbook_url") || strings.Contains(line, "summary:") || strings.Contains(line, "description:") {
-				continue
+		for _, layer := range []config.Layer{config.LayerHost, config.LayerWindows} {
+			for name, lines := range exportedOn(t, layer) {
+				exported[name] = append(exported[name], lines...)
 			}
-			for _, found := range selector.FindAllStringSubmatch(line, -1) {
-				read++
-				name, matchers := found[1], matcher.FindAllStringSubmatch(found[2], -1)
-				if absent[name+"{"+found[2]+"}"] != "" {
+		}
+		for _, speed := range rules.Speeds() {
+			file, err := rules.Generate(speed)
+			if err != nil {
+				t.Fatal(err)
+			}
+			read := 0
+			for line := range strings.Lines(string(file)) {
+				if strings.HasPrefix(strings.TrimSpace(line), "#") || strings.Contains(line, "runbook_url") || strings.Contains(line, "summary:") || strings.Contains(line, "description:") {
 					continue
 				}
-				if !slices.ContainsFunc(exported[name], func(series string) bool { return matches(series, matchers) }) {
-					t.Errorf("%s: nothing is exported that %s{%s} selects", speed, name, found[2])
+				for _, found := range selector.FindAllStringSubmatch(line, -1) {
+					read++
+					name, matchers := found[1], matcher.FindAllStringSubmatch(found[2], -1)
+					if absent[name+"{"+found[2]+"}"] != "" {
+						continue
+					}
+					if !slices.ContainsFunc(exported[name], func(series string) bool { return matches(series, matchers) }) {
+						t.Errorf("%s: nothing is exported that %s{%s} selects", speed, name, found[2])
+					}
 				}
 			}
+			if read < 20 {
+				t.Errorf("%s: %d selectors found, want those of all rules", speed, read)
+			}
 		}
-		if read < 20 {
-			t.Errorf("%s: %d selectors found, want those of all rules", speed, read)
-		}
-	}
+	})
 }
 
 // exportedOn probes all of Windows that service discovery lists for a lab without a cluster. No probe may fail, or ask for a cluster.

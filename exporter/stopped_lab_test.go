@@ -8,7 +8,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
-	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // wantStopped waits until the page /stopped lists exactly these VMs.
@@ -38,11 +38,8 @@ func (f *fixture) wantStopped(t *testing.T, vms ...string) {
 // TestACrashIsListedBeforeTheNextLogin: SQL Server closes the exporter's connection when its process ends. Nothing is listed while it runs,
 // and it is no longer listed when it runs again. A reload changes nothing.
 func TestACrashIsListedBeforeTheNextLogin(t *testing.T) {
-	t.Parallel()
-	ostest.NeedDeadPorts(t)
 	for name, stealth := range map[string]bool{"the port refuses": false, "the port is silent": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, name, func(t *testing.T) {
 			spec := model.Default(still(func(p *model.Profile) { p.ServiceStart = 0 }))
 			spec.Stealth = stealth
 			s := serveSpec(t, spec, lab.ConfigOptions{})
