@@ -24,6 +24,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 	"github.com/hypervigil/hypervigil/receiver"
 )
 
@@ -113,7 +114,7 @@ func newChainOn(t *testing.T, o lab.Options, policy string) *chain {
 	if runtime.GOOS != "linux" {
 		t.Skip("the lab's dead machines need Linux")
 	}
-	o.Dir, o.Logger = t.TempDir(), log.NewNopLogger()
+	o.Dir, o.Logger, o.Memory = t.TempDir(), log.NewNopLogger(), virtual.Network()
 	l, err := lab.Start(o)
 	if err != nil {
 		t.Fatal(err)
@@ -124,9 +125,7 @@ func newChainOn(t *testing.T, o lab.Options, policy string) *chain {
 		}
 	})
 	a := &alerts{}
-	am := httptest.NewServer(a)
-	t.Cleanup(am.Close)
-	path, err := l.Config(lab.ConfigOptions{Alertmanagers: []string{am.URL}, HoldOff: time.Second, Policy: policy})
+	path, err := l.Config(lab.ConfigOptions{Alertmanagers: []string{virtual.Serve(t, a)}, HoldOff: time.Second, Policy: policy})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -153,20 +152,29 @@ func (c *chain) serve() *served {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	address := servetest.Free(c.t, 1)[0]
 	ctx, cancel := context.WithCancel(context.Background())
 	var work sync.WaitGroup
-	for _, run := range []func() error{
-		func() error { return r.Run(ctx) },
-		func() error { return r.ServeWebhook(ctx, address) },
-	} {
+	run := func(part func() error) {
 		work.Go(func() {
-			if err := run(); err != nil {
+			if err := part(); err != nil {
 				c.t.Errorf("receiver: %v", err)
 			}
 		})
 	}
-	s := &served{chain: c, receiver: r, web: httptest.NewServer(r.Web()), webhook: "http://" + address + "/webhook"}
+	run(func() error { return r.Run(ctx) })
+	s := &served{chain: c, receiver: r, web: virtual.NewServer(r.Web())}
+	if virtual.Network() == nil {
+		address := servetest.Free(c.t, 1)[0]
+		s.webhook = "http://" + address + "/webhook"
+		run(func() error { return r.ServeWebhook(ctx, address) })
+	} else {
+		intake := virtual.NewServer(r.Intake())
+		s.webhook = intake.URL + "/webhook"
+		work.Go(func() {
+			<-ctx.Done()
+			intake.Close()
+		})
+	}
 	s.stop = sync.OnceFunc(func() {
 		cancel()
 		work.Wait()

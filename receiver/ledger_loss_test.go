@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,11 +15,11 @@ import (
 	"github.com/hypervigil/hypervigil/internal/ledger"
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // TestALostLedgerPausesRecovery: a pause that an old copy of the ledger, or a new one, has forgotten must not be followed by a command.
 func TestALostLedgerPausesRecovery(t *testing.T) {
-	t.Parallel()
 	for name, tt := range map[string]struct {
 		lose func(path, old string) error
 		want string // the reason of the receiver's own pause; empty: there is none
@@ -49,8 +48,7 @@ func TestALostLedgerPausesRecovery(t *testing.T) {
 			return errors.Join(store.Commit(t.Context(), 1, []ledger.Op{{Key: "head"}}), store.Close(), os.Remove(path+".head"))
 		}, ""},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, name, func(t *testing.T) {
 			c := newChain(t, quickPolicy)
 			path := filepath.Join(filepath.Dir(c.config), "ledger.db")
 			run := func(reason string) {
@@ -83,69 +81,72 @@ func TestALostLedgerPausesRecovery(t *testing.T) {
 
 // TestAFileThatCannotBeWrittenIsCounted, because an alert depends on that (HypervigilLedgerLossUnnoticed).
 func TestAFileThatCannotBeWrittenIsCounted(t *testing.T) {
-	t.Parallel()
-	c := newChain(t, quickPolicy)
-	if err := os.Mkdir(filepath.Join(filepath.Dir(c.config), "ledger.db.head"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	s := c.serve()
-	until(t, "the failure in the metrics", 30*time.Second, func() (bool, string) {
-		return s.headFailed(), "none"
+	virtual.Test(t, func(t *testing.T) {
+		c := newChain(t, quickPolicy)
+		if err := os.Mkdir(filepath.Join(filepath.Dir(c.config), "ledger.db.head"), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		s := c.serve()
+		until(t, "the failure in the metrics", 30*time.Second, func() (bool, string) {
+			return s.headFailed(), "none"
+		})
 	})
 }
 
 // TestAnUnansweredQuestionOutlivesARestart: with a new ledger and no file beside it, Prometheus is asked until it has answered once. Metrics of
 // this receiver's own first start are no sign of an earlier one.
 func TestAnUnansweredQuestionOutlivesARestart(t *testing.T) {
-	t.Parallel()
-	c := newChain(t, quickPolicy)
-	var answers atomic.Bool
-	asked := make(chan time.Time, 100)
-	prometheus := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !strings.Contains(r.FormValue("query"), "hypervigil_vm_latched") || !answers.Load() {
-			http.Error(w, "starting", http.StatusServiceUnavailable)
-		} else {
-			fmt.Fprint(w, `{"status":"success","data":{"resultType":"vector","result":[{"metric":{},"value":[1,"4"]}]}}`)
+	virtual.Test(t, func(t *testing.T) {
+		c := newChain(t, quickPolicy)
+		var answers atomic.Bool
+		asked := make(chan time.Time, 100)
+		prometheus := virtual.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if !strings.Contains(r.FormValue("query"), "hypervigil_vm_latched") || !answers.Load() {
+				http.Error(w, "starting", http.StatusServiceUnavailable)
+			} else {
+				fmt.Fprint(w, `{"status":"success","data":{"resultType":"vector","result":[{"metric":{},"value":[1,"4"]}]}}`)
+			}
+			if at, err := time.Parse(time.RFC3339, r.FormValue("time")); err == nil {
+				asked <- at
+			}
+		}))
+		t.Cleanup(prometheus.Close)
+		c.prometheus(prometheus.URL)
+		s := c.serve()
+		first := <-asked
+		s.stop()
+		answers.Store(true)
+		s = c.serve()
+		until(t, "the receiver's own pause", 30*time.Second, func() (bool, string) {
+			all := pauses(t, s.web.URL)
+			return len(all) == 1, fmt.Sprint(all)
+		})
+		if again := <-asked; !again.Equal(first) {
+			t.Errorf("Prometheus was asked about the time before %s, and after a restart about the time before %s", first, again)
 		}
-		if at, err := time.Parse(time.RFC3339, r.FormValue("time")); err == nil {
-			asked <- at
-		}
-	}))
-	t.Cleanup(prometheus.Close)
-	c.prometheus(prometheus.URL)
-	s := c.serve()
-	first := <-asked
-	s.stop()
-	answers.Store(true)
-	s = c.serve()
-	until(t, "the receiver's own pause", 30*time.Second, func() (bool, string) {
-		all := pauses(t, s.web.URL)
-		return len(all) == 1, fmt.Sprint(all)
 	})
-	if again := <-asked; !again.Equal(first) {
-		t.Errorf("Prometheus was asked about the time before %s, and after a restart about the time before %s", first, again)
-	}
 }
 
 // TestPrometheusRemembersALostDisk: without the ledger and the file beside it, only Prometheus knows that this is no first start.
 func TestPrometheusRemembersALostDisk(t *testing.T) {
-	t.Parallel()
-	for _, known := range []bool{true, false} {
-		c := newChain(t, quickPolicy)
-		prometheus := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			result := ""
-			if known && strings.Contains(r.FormValue("query"), `hypervigil_vm_latched{cluster=~"hv-lab"}`) {
-				result = `{"metric":{},"value":[1,"4"]}`
+	virtual.Test(t, func(t *testing.T) {
+		for _, known := range []bool{true, false} {
+			c := newChain(t, quickPolicy)
+			prometheus := virtual.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				result := ""
+				if known && strings.Contains(r.FormValue("query"), `hypervigil_vm_latched{cluster=~"hv-lab"}`) {
+					result = `{"metric":{},"value":[1,"4"]}`
+				}
+				fmt.Fprintf(w, `{"status":"success","data":{"resultType":"vector","result":[%s]}}`, result)
+			}))
+			t.Cleanup(prometheus.Close)
+			c.prometheus(prometheus.URL)
+			s := c.serveAndCheckLedger()
+			if all := pauses(t, s.web.URL); len(all) > 0 != known {
+				t.Errorf("Prometheus knows a receiver: %t; pauses: %+v", known, all)
 			}
-			fmt.Fprintf(w, `{"status":"success","data":{"resultType":"vector","result":[%s]}}`, result)
-		}))
-		t.Cleanup(prometheus.Close)
-		c.prometheus(prometheus.URL)
-		s := c.serveAndCheckLedger()
-		if all := pauses(t, s.web.URL); len(all) > 0 != known {
-			t.Errorf("Prometheus knows a receiver: %t; pauses: %+v", known, all)
 		}
-	}
+	})
 }
 
 // prometheus configures its URL.
@@ -162,10 +163,11 @@ func (c *chain) prometheus(url string) {
 }
 
 // serveAndCheckLedger starts a receiver and waits for the end of its check for a lost ledger. Only after that check does a receiver write
-// the file beside the ledger, or fail to. Readiness would say nothing about the check, and a starved machine never reaches it.
+// the file beside the ledger, or fail to. Readiness would say nothing about the check.
 func (c *chain) serveAndCheckLedger() *served {
 	c.t.Helper()
 	began := time.Now()
+	time.Sleep(time.Second) // in virtual time, the last run may have written the file at this very moment
 	s := c.serve()
 	until(c.t, "the file beside the ledger", 30*time.Second, func() (bool, string) {
 		text, _ := os.ReadFile(filepath.Join(filepath.Dir(c.config), "ledger.db.head"))

@@ -15,7 +15,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/lab/wsmanserver"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
-	"github.com/hypervigil/hypervigil/internal/test/support/quiet"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // relay forwards TCP connections until it stalls. Then it still opens a connection to its target for each client, but passes nothing on.
@@ -28,10 +28,7 @@ type relay struct {
 // relayTo puts a relay before an endpoint of the lab, and writes its address into the configuration.
 func (c *chain) relayTo(endpoint string) *relay {
 	t, target := c.t, c.lab.Address(endpoint)
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := virtual.Network().Listen()
 	r := &relay{listener: listener}
 	var open []net.Conn
 	r.work.Go(func() {
@@ -40,7 +37,7 @@ func (c *chain) relayTo(endpoint string) *relay {
 			if err != nil {
 				break
 			}
-			server, err := net.Dial("tcp", target)
+			server, err := virtual.Network().DialContext(t.Context(), "tcp", target)
 			if err != nil {
 				client.Close()
 				continue
@@ -92,13 +89,11 @@ func idle(of lab.Asked, list []wsmanserver.Instance) ([]wsmanserver.Instance, er
 
 // TestARelayBeforeThePort: only a process that really hangs is ended, whether the relay works or stalls.
 func TestARelayBeforeThePort(t *testing.T) {
-	// Six receivers run at once. If they are starved, they read health reports and running backups too late, and rightly ask an operator.
-	quiet.Need(t)
-	t.Parallel()
+	if testing.Short() {
+		t.Skip("each of six receivers plays half a minute")
+	}
 	const vm = "SQL119" // the name decides when the first readiness check comes, and this one comes at once
 	oldPermissions := []lab.Revoked{{Machine: vm, User: "hv-reader", Right: lab.ReadNamespace, In: "root/StandardCimv2"}}
-	var all sync.WaitGroup // they only wait, so all run at once
-	defer all.Wait()
 	for name, tt := range map[string]struct {
 		service, fault string // without a fault, the relay stalls
 		direct         bool
@@ -112,48 +107,46 @@ func TestARelayBeforeThePort(t *testing.T) {
 		"a hang behind the relay":   {fault: model.SQLHang},
 		"a hang that fills a queue": {fault: model.SQLHangBusy, direct: true},
 	} {
-		all.Go(func() {
-			t.Run(name, func(t *testing.T) {
-				spec := model.Default(model.Quick())
-				spec.VMs = []model.VMSpec{{Name: vm, Group: vm, Node: "HV1", Instances: []string{"MSSQLSERVER"}, Services: []string{"W3SVC"}}}
-				c := newChainOn(t, lab.Options{Spec: spec}, "      health_check_timeout: 15s\n")
-				sampleFaster(t, c.config)
-				c.lab.Alter(tt.altered)
-				labels, endpoint := serviceAlert(vm), vm+"/MSSQLSERVER"
-				labels["alertname"], labels["fault"] = "SQLServerHung", "hang"
-				if tt.service != "" {
-					delete(labels, "sql_instance")
-					labels["alertname"], labels["fault"], labels["service"] = "WindowsServiceHung", "windows_service_hang", tt.service
-					endpoint = vm + "/" + tt.service
-				}
-				r := &relay{}
-				if !tt.direct {
-					r = c.relayTo(endpoint)
-				}
-				s := c.serve()
-				s.ready()
-				s.checked(vm, tt.altered.Revoked != nil)
-				if tt.fault == "" {
-					r.stalled.Store(true)
-				} else if _, err := c.lab.Inject(model.Request{Fault: tt.fault, VM: vm}); err != nil {
-					t.Fatal(err)
-				}
-				at := time.Now()
-				c.alerts.set(at, labels)
-				if code := c.post(s.webhook, body("firing", at, labels)); code != http.StatusAccepted {
-					t.Fatalf("webhook: %d", code)
-				}
-				if tt.says == "" {
-					until(t, "the end of the process", time.Minute, func() (bool, string) {
-						return slices.Contains(received(c.lab), "Win32_Process.Terminate"), incidents(t, s.web.URL)[0].Summary
-					})
-					return
-				}
-				i := s.phase(incident.Proposed, time.Minute)
-				if got := received(c.lab); len(got) > 0 || !strings.Contains(i.Summary, tt.says) {
-					t.Errorf("commands %v and %q, want none and %q", got, i.Summary, tt.says)
-				}
-			})
+		virtual.Run(t, name, func(t *testing.T) {
+			spec := model.Default(model.Quick())
+			spec.VMs = []model.VMSpec{{Name: vm, Group: vm, Node: "HV1", Instances: []string{"MSSQLSERVER"}, Services: []string{"W3SVC"}}}
+			c := newChainOn(t, lab.Options{Spec: spec}, "      health_check_timeout: 15s\n")
+			sampleFaster(t, c.config)
+			c.lab.Alter(tt.altered)
+			labels, endpoint := serviceAlert(vm), vm+"/MSSQLSERVER"
+			labels["alertname"], labels["fault"] = "SQLServerHung", "hang"
+			if tt.service != "" {
+				delete(labels, "sql_instance")
+				labels["alertname"], labels["fault"], labels["service"] = "WindowsServiceHung", "windows_service_hang", tt.service
+				endpoint = vm + "/" + tt.service
+			}
+			r := &relay{}
+			if !tt.direct {
+				r = c.relayTo(endpoint)
+			}
+			s := c.serve()
+			s.ready()
+			s.checked(vm, tt.altered.Revoked != nil)
+			if tt.fault == "" {
+				r.stalled.Store(true)
+			} else if _, err := c.lab.Inject(model.Request{Fault: tt.fault, VM: vm}); err != nil {
+				t.Fatal(err)
+			}
+			at := time.Now()
+			c.alerts.set(at, labels)
+			if code := c.post(s.webhook, body("firing", at, labels)); code != http.StatusAccepted {
+				t.Fatalf("webhook: %d", code)
+			}
+			if tt.says == "" {
+				until(t, "the end of the process", time.Minute, func() (bool, string) {
+					return slices.Contains(received(c.lab), "Win32_Process.Terminate"), incidents(t, s.web.URL)[0].Summary
+				})
+				return
+			}
+			i := s.phase(incident.Proposed, time.Minute)
+			if got := received(c.lab); len(got) > 0 || !strings.Contains(i.Summary, tt.says) {
+				t.Errorf("commands %v and %q, want none and %q", got, i.Summary, tt.says)
+			}
 		})
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/wsmanserver"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 	"github.com/hypervigil/hypervigil/internal/reporting/overview"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 	"github.com/hypervigil/hypervigil/internal/ui/console"
 )
 
@@ -96,59 +97,61 @@ func (s *served) says(text string) {
 
 // TestNoVMIsMovedIntoMaintenance: it would be muted there, and unprotected when the node reboots.
 func TestNoVMIsMovedIntoMaintenance(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("the cluster gets time to move the VM itself")
 	}
-	c := newChain(t, quickPolicy+"      rungs: {live_migrate: act}\n")
-	s := c.servedWithApprover()
-	s.asAda(http.StatusCreated, http.MethodPost, "maintenance", `{"node": "HV1", "reason": "updates"}`)
-	s.asAda(http.StatusCreated, http.MethodPost, "maintenance", `{"node": "HV3", "reason": "updates"}`)
-	labels := serviceAlert("SQL02")
-	labels["alertname"], labels["fault"], labels["sql_instance"] = "SQLServerCutOff", "network", "-"
-	s.fails(model.Request{Fault: model.LANBoard, Node: "HV2"}, labels)
+	virtual.Test(t, func(t *testing.T) {
+		c := newChain(t, quickPolicy+"      rungs: {live_migrate: act}\n")
+		s := c.servedWithApprover()
+		s.asAda(http.StatusCreated, http.MethodPost, "maintenance", `{"node": "HV1", "reason": "updates"}`)
+		s.asAda(http.StatusCreated, http.MethodPost, "maintenance", `{"node": "HV3", "reason": "updates"}`)
+		labels := serviceAlert("SQL02")
+		labels["alertname"], labels["fault"], labels["sql_instance"] = "SQLServerCutOff", "network", "-"
+		s.fails(model.Request{Fault: model.LANBoard, Node: "HV2"}, labels)
 
-	s.says("is in maintenance")
-	if got := received(c.lab); len(got) > 0 {
-		t.Fatalf("commands %v, want none", got)
-	}
+		s.says("is in maintenance")
+		if got := received(c.lab); len(got) > 0 {
+			t.Fatalf("commands %v, want none", got)
+		}
 
-	s.endMaintenance("HV3")
-	until(t, "the move", time.Minute, func() (bool, string) { return len(received(c.lab)) > 0, incidents(t, s.web.URL)[0].Summary })
-	if to := incidents(t, s.web.URL)[0].Commands[0].Command.To; to != "HV3" {
-		t.Errorf("SQL02 moves to %s, want HV3", to)
-	}
+		s.endMaintenance("HV3")
+		until(t, "the move", time.Minute, func() (bool, string) { return len(received(c.lab)) > 0, incidents(t, s.web.URL)[0].Summary })
+		if to := incidents(t, s.web.URL)[0].Commands[0].Command.To; to != "HV3" {
+			t.Errorf("SQL02 moves to %s, want HV3", to)
+		}
+	})
 }
 
 // TestADumpAfterAnApproval: an approval is no evidence. The dump begins when all safety checks have passed.
 func TestADumpAfterAnApproval(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("a hang takes 15 s to confirm")
 	}
-	c := newChain(t, quickPolicy+"      health_check_timeout: 15s\n      rungs: {restart_service: propose}\n")
-	s := c.servedWithApprover()
-	labels := serviceAlert("SQL01")
-	labels["alertname"], labels["fault"] = "SQLServerHung", "hang"
-	s.fails(model.Request{Fault: model.SQLHang, VM: "SQL01"}, labels)
-	i := s.phase(incident.Proposed, time.Minute)
+	virtual.Test(t, func(t *testing.T) {
+		c := newChain(t, quickPolicy+"      health_check_timeout: 15s\n      rungs: {restart_service: propose}\n")
+		s := c.servedWithApprover()
+		labels := serviceAlert("SQL01")
+		labels["alertname"], labels["fault"] = "SQLServerHung", "hang"
+		s.fails(model.Request{Fault: model.SQLHang, VM: "SQL01"}, labels)
+		i := s.phase(incident.Proposed, time.Minute)
 
-	dump := sync.OnceFunc(func() {
-		if _, err := c.lab.Inject(model.Request{Fault: model.VMAtWork, VM: "SQL01", Component: "dump"}); err != nil {
-			t.Error(err)
+		dump := sync.OnceFunc(func() {
+			if _, err := c.lab.Inject(model.Request{Fault: model.VMAtWork, VM: "SQL01", Component: "dump"}); err != nil {
+				t.Error(err)
+			}
+		})
+		c.lab.Alter(lab.Alteration{WMI: func(_ lab.Asked, list []wsmanserver.Instance) ([]wsmanserver.Instance, error) {
+			if _, text := get(t, s.web.URL+"/api/v1/incidents"); strings.Contains(text, `"state": "acting"`) {
+				dump()
+			}
+			return list, nil
+		}})
+		s.asAda(http.StatusOK, http.MethodPost, "incidents/"+i.ID+"/approve", `{"plan": "`+i.Offer.Plan+`"}`)
+
+		s.says("memory dump")
+		c.lab.Alter(lab.Alteration{})
+		if got := received(c.lab); slices.Contains(got, "Win32_Process.Terminate") {
+			t.Errorf("commands %v, want none that ends SQL Server", got)
 		}
 	})
-	c.lab.Alter(lab.Alteration{WMI: func(_ lab.Asked, list []wsmanserver.Instance) ([]wsmanserver.Instance, error) {
-		if _, text := get(t, s.web.URL+"/api/v1/incidents"); strings.Contains(text, `"state": "acting"`) {
-			dump()
-		}
-		return list, nil
-	}})
-	s.asAda(http.StatusOK, http.MethodPost, "incidents/"+i.ID+"/approve", `{"plan": "`+i.Offer.Plan+`"}`)
-
-	s.says("memory dump")
-	c.lab.Alter(lab.Alteration{})
-	if got := received(c.lab); slices.Contains(got, "Win32_Process.Terminate") {
-		t.Errorf("commands %v, want none that ends SQL Server", got)
-	}
 }
