@@ -124,6 +124,7 @@ clusters:
 	const run = `function Invoke-Command($ComputerName) { if ($ComputerName -eq 'HV2') { throw 'no answer' }; "prepared $ComputerName" }
 try { ./hypervigil-permissions.ps1 } catch { "failed: $_" }`
 	c := exec.CommandContext(t.Context(), pwsh, "-NoProfile", "-NonInteractive", "-Command", run)
+	c.Env = append(os.Environ(), "HOME="+t.TempDir(), "POWERSHELL_TELEMETRY_OPTOUT=1")
 	c.Dir = dir
 	out, err := c.CombinedOutput()
 	for _, want := range []string{"prepared sql01.corp.example", "failed: Not prepared: HV2."} {
@@ -174,6 +175,7 @@ function Invoke-CimMethod($Namespace) { Write-Host $Namespace; @{ SDDL = 'D:' } 
 $env:COMPUTERNAME = 'PC7'; try { ./all.ps1 -Here } catch { "failed: $_" }; 'end'`
 	const sid = "([System.Security.Principal.NTAccount] $Account).Translate([System.Security.Principal.SecurityIdentifier]).Value"
 	c := exec.CommandContext(t.Context(), pwsh, "-NoProfile", "-NonInteractive", "-Command", run)
+	c.Env = append(os.Environ(), "HOME="+t.TempDir(), "POWERSHELL_TELEMETRY_OPTOUT=1")
 	c.Dir = t.TempDir()
 	if err := os.WriteFile(filepath.Join(c.Dir, "all.ps1"), []byte(strings.Replace(scripts[0].Text, sid, "$Account", 1)), 0o600); err != nil {
 		t.Fatal(err)
