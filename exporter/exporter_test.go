@@ -33,9 +33,13 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/sqlserver"
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/config"
+	"github.com/hypervigil/hypervigil/internal/test/support/offline"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	offline.Resolve(nil)
+	goleak.VerifyTestMain(m)
+}
 
 // fakeTargets is a set of targets that behave as a test defines.
 type fakeTargets struct {

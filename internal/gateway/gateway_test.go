@@ -21,11 +21,15 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
+	"github.com/hypervigil/hypervigil/internal/test/support/offline"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
 	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	offline.Resolve(nil)
+	goleak.VerifyTestMain(m)
+}
 
 // labGateway is a running lab and a gateway with its configuration. edit changes the configuration's text before it is read.
 func labGateway(t *testing.T, edit func(string) string) (*lab.Lab, *gateway) {

@@ -22,12 +22,14 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/lab/neighbours"
 	"github.com/hypervigil/hypervigil/internal/lab/stack"
+	"github.com/hypervigil/hypervigil/internal/test/support/offline"
 	"github.com/hypervigil/hypervigil/internal/test/support/wallclock"
 	"github.com/hypervigil/hypervigil/rules"
 )
 
 // TestMain is the program itself if a test starts it so, because only a process can be killed.
 func TestMain(m *testing.M) {
+	offline.Resolve(nil)
 	if len(os.Args) != 4 || os.Args[1] != "serve" {
 		os.Exit(m.Run())
 	}

@@ -23,10 +23,12 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/sspi"
 	"github.com/hypervigil/hypervigil/internal/lab/tdsserver"
 	"github.com/hypervigil/hypervigil/internal/lab/wire"
+	nodns "github.com/hypervigil/hypervigil/internal/test/support/offline" // the package has a constant offline
 	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 func TestMain(m *testing.M) {
+	nodns.Resolve(nil)
 	goleak.VerifyTestMain(m)
 }
 

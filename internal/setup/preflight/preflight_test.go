@@ -27,9 +27,13 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/wsmanserver"
 	"github.com/hypervigil/hypervigil/internal/setup/generate"
 	"github.com/hypervigil/hypervigil/internal/setup/preflight"
+	"github.com/hypervigil/hypervigil/internal/test/support/offline"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	offline.Resolve(nil)
+	goleak.VerifyTestMain(m)
+}
 
 // fixture is a lab with its configuration.
 type fixture struct {

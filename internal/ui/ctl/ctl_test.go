@@ -30,11 +30,13 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 	"github.com/hypervigil/hypervigil/internal/recovery/replay"
+	"github.com/hypervigil/hypervigil/internal/test/support/offline"
 	"github.com/hypervigil/hypervigil/internal/ui/console"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 
 func TestMain(m *testing.M) {
+	offline.Resolve(nil)
 	testscript.Main(m, map[string]func(){
 		"hypervigilctl": func() { os.Exit(ctl.Run(context.Background(), os.Args[1:], os.Stdout, os.Stderr)) },
 	})
