@@ -198,31 +198,25 @@ func TestSQLServerBrowserKnowsThePort(t *testing.T) {
 
 // TestADefaultInstanceHasAPortAsARule, unless another program used it when SQL Server started.
 func TestADefaultInstanceHasAPortAsARule(t *testing.T) {
-	t.Parallel()
-	f := start(t, server{dedicated: true})
-	if a := f.admin(t, "sql01.corp.example", "MSSQLSERVER"); a.fixedPort == nil || a.fixedPort.address != "sql01.corp.example:1434" {
+	if a := (fixture{}).admin(t, "sql01.corp.example", "MSSQLSERVER"); a.fixedPort == nil || a.fixedPort.address != "sql01.corp.example:1434" {
 		t.Errorf("a default instance is asked at %+v, want the port 1434", a.fixedPort)
 	}
-	closed := virtual.Port(t, wire.Refusing)
-	number := f.port(t)
-	for name, tt := range map[string]struct {
-		answer []byte
-		want   AdminState
-	}{
-		"the Browser knows another": {[]byte{5, 6, 0, 1, byte(number), byte(number >> 8)}, AdminAnswers},
-		"the Browser knows none":    {nil, AdminRefused},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+	for name, want := range map[string]AdminState{"the Browser knows another": AdminAnswers, "the Browser knows none": AdminRefused} {
+		virtual.Run(t, name, func(t *testing.T) {
+			f := start(t, server{dedicated: true})
 			a := f.admin(t, "127.0.0.1", "MSSQLSERVER")
-			known, err := a.newProber(closed.Addr().String())
+			known, err := a.newProber(virtual.Port(t, wire.Refusing).Addr().String())
 			if err != nil {
 				t.Fatal(err)
 			}
 			a.fixedPort = known
-			a.browser.port, _ = answering(t, tt.answer)
-			if got := a.QueryAdmin(within(t, 5*time.Second)); got.State != tt.want {
-				t.Errorf("QueryAdmin = %+v, want state %d", got, tt.want)
+			var answer []byte
+			if number := f.port(t); want == AdminAnswers {
+				answer = []byte{5, 6, 0, 1, byte(number), byte(number >> 8)}
+			}
+			a.browser.port, _ = answering(t, answer)
+			if got := a.QueryAdmin(within(t, 5*time.Second)); got.State != want {
+				t.Errorf("QueryAdmin = %+v, want state %d", got, want)
 			}
 		})
 	}

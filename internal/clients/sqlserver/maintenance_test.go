@@ -15,6 +15,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/sqlengine"
 	"github.com/hypervigil/hypervigil/internal/lab/tdsserver"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // upkeep adds everything that a database administrator has to watch.
@@ -227,46 +228,48 @@ func TestVolumesOfSecondaries(t *testing.T) {
 
 // TestVolumesOfManyFolders: each report reads the volumes of some folders, and remembers the others.
 func TestVolumesOfManyFolders(t *testing.T) {
-	t.Parallel()
-	const many = 2*foldersAtOnce + 1
-	m := &model{more: func(s *sqlengine.Snapshot) {
-		s.Volumes = nil
-		for n := range many {
-			path := fmt.Sprintf(`D:\%04d\`, n)
-			s.Files = append(s.Files, sqlengine.File{DatabaseID: 1, ID: n, Path: path + "data.mdf"})
-			s.Volumes = append(s.Volumes, sqlengine.Volume{MountPoint: path, Size: 2, Free: 1})
+	virtual.Test(t, func(t *testing.T) {
+		const many = 2*foldersAtOnce + 1
+		m := &model{more: func(s *sqlengine.Snapshot) {
+			s.Volumes = nil
+			for n := range many {
+				path := fmt.Sprintf(`D:\%04d\`, n)
+				s.Files = append(s.Files, sqlengine.File{DatabaseID: 1, ID: n, Path: path + "data.mdf"})
+				s.Volumes = append(s.Volumes, sqlengine.Volume{MountPoint: path, Size: 2, Free: 1})
+			}
+		}}
+		p := start(t, server{model: m}).prober(t, config.Strict)
+		for i, want := range []int{foldersAtOnce, 2 * foldersAtOnce, many, many} {
+			if r, _ := p.MaintenanceReport(within(t, 20*time.Second)); len(r.Volumes) != want {
+				t.Errorf("report %d has %d volumes, want %d", i, len(r.Volumes), want)
+			}
 		}
-	}}
-	p := start(t, server{model: m}).prober(t, config.Strict)
-	for i, want := range []int{foldersAtOnce, 2 * foldersAtOnce, many, many} {
-		if r, _ := p.MaintenanceReport(within(t, 20*time.Second)); len(r.Volumes) != want {
-			t.Errorf("report %d has %d volumes, want %d", i, len(r.Volumes), want)
-		}
-	}
+	})
 }
 
 // TestChecksOfManyDatabases: a few databases are read at a time, and none again for an hour.
 func TestChecksOfManyDatabases(t *testing.T) {
-	t.Parallel()
-	const many = 2*checksAtOnce + 50
-	var asked atomic.Int64
-	m := &model{more: func(s *sqlengine.Snapshot) {
-		s.Databases = append(s.Databases, sqlengine.Database{ID: 4, Name: "msdb"})
-		for n := range many - 2 { // the others are master and msdb
-			s.Databases = append(s.Databases, sqlengine.Database{ID: 100 + n, Name: fmt.Sprintf("db%04d", n)})
+	virtual.Test(t, func(t *testing.T) {
+		const many = 2*checksAtOnce + 50
+		var asked atomic.Int64
+		m := &model{more: func(s *sqlengine.Snapshot) {
+			s.Databases = append(s.Databases, sqlengine.Database{ID: 4, Name: "msdb"})
+			for n := range many - 2 { // the others are master and msdb
+				s.Databases = append(s.Databases, sqlengine.Database{ID: 100 + n, Name: fmt.Sprintf("db%04d", n)})
+			}
+		}}
+		f := start(t, server{model: m, handler: counting(t, m, &asked, "LastGoodCheckDbTime")})
+		p := f.prober(t, config.Strict)
+		for i, want := range []int{checksAtOnce, 2 * checksAtOnce, many, many} {
+			report, _ := p.MaintenanceReport(within(t, 10*time.Second))
+			if len(report.Checks) != want {
+				t.Errorf("report %d has the checks of %d databases, want %d", i, len(report.Checks), want)
+			}
 		}
-	}}
-	f := start(t, server{model: m, handler: counting(t, m, &asked, "LastGoodCheckDbTime")})
-	p := f.prober(t, config.Strict)
-	for i, want := range []int{checksAtOnce, 2 * checksAtOnce, many, many} {
-		report, _ := p.MaintenanceReport(within(t, 10*time.Second))
-		if len(report.Checks) != want {
-			t.Errorf("report %d has the checks of %d databases, want %d", i, len(report.Checks), want)
+		if n := asked.Load(); n != 3 {
+			t.Errorf("SQL Server was asked %d times, want 3", n)
 		}
-	}
-	if n := asked.Load(); n != 3 {
-		t.Errorf("SQL Server was asked %d times, want 3", n)
-	}
+	})
 }
 
 // counting returns a handler that counts the statements that contain a word.

@@ -27,6 +27,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/tdsserver"
 	"github.com/hypervigil/hypervigil/internal/lab/wire"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // TestHealthy probes a healthy server in every mode that both sides support.
@@ -447,23 +448,24 @@ func TestRouting(t *testing.T) {
 
 // TestConcurrent: probes of one Prober do not affect each other.
 func TestConcurrent(t *testing.T) {
-	t.Parallel()
-	f := start(t, server{})
-	for _, encrypt := range []config.Encryption{config.Strict, config.Mandatory, config.Optional} {
-		p := f.prober(t, encrypt)
-		var wg sync.WaitGroup
-		for range 8 {
-			wg.Go(func() {
-				if got := p.Availability(within(t, 10*time.Second)); !got.Up {
-					t.Errorf("%s: %+v", encrypt, got)
-				}
-				if _, err := p.Databases(within(t, 10*time.Second)); err != nil {
-					t.Error(err)
-				}
-			})
+	virtual.Test(t, func(t *testing.T) {
+		f := start(t, server{})
+		for _, encrypt := range []config.Encryption{config.Strict, config.Mandatory, config.Optional} {
+			p := f.prober(t, encrypt)
+			var wg sync.WaitGroup
+			for range 8 {
+				wg.Go(func() {
+					if got := p.Availability(within(t, 10*time.Second)); !got.Up {
+						t.Errorf("%s: %+v", encrypt, got)
+					}
+					if _, err := p.Databases(within(t, 10*time.Second)); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			wg.Wait()
 		}
-		wg.Wait()
-	}
+	})
 }
 
 func TestNew(t *testing.T) {

@@ -122,14 +122,6 @@ func TestAWindowsAccountLogsIn(t *testing.T) {
 func TestLoginFailuresAreReported(t *testing.T) {
 	t.Parallel()
 	r, keys := realm(t)
-	silent := listen(t)
-	configOf := func(address string) string {
-		name := filepath.Join(t.TempDir(), "krb5.conf")
-		if err := os.WriteFile(name, []byte("[realms]\n "+r.Name+" = {\n kdc = "+address+"\n }\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return name
-	}
 	ntlmServer, kerberosServer := accounts(t, sspi.Options{}), accounts(t, sspi.Options{Keytab: keys})
 	good := account(t, "hv-sql@"+r.Name, r.Config, windowsSecret)
 	for name, c := range map[string]struct {
@@ -138,42 +130,66 @@ func TestLoginFailuresAreReported(t *testing.T) {
 		number     int32
 		says       string
 	}{
-		"NTLM, wrong password":         {ntlmServer, asNTLM(`CORP\hv-sql`, "wrong"), 18452, "untrusted domain"},
-		"NTLM, unknown account":        {ntlmServer, asNTLM(`CORP\nobody`, windowsSecret), 18452, "untrusted domain"},
-		"NTLM, no login":               {ntlmServer, asNTLM(`CORP\hv-other`, windowsSecret), 18456, "Login failed for user"},
-		"NTLM where it is off":         {kerberosServer, asNTLM(`CORP\hv-sql`, windowsSecret), 18452, "untrusted domain"},
-		"SQL Server's logins alone":    {nil, asNTLM(`CORP\hv-sql`, windowsSecret), 18452, "untrusted domain"},
-		"Kerberos, wrong password":     {kerberosServer, asKerberos(account(t, "hv-sql", r.Config, "wrong"), serverSPN), 0, "wrong password or key"},
-		"Kerberos, unknown account":    {kerberosServer, asKerberos(account(t, "nobody", r.Config, windowsSecret), serverSPN), 0, "unknown account"},
-		"Kerberos, unknown service":    {kerberosServer, asKerberos(good, "MSSQLSvc/nowhere:1433"), 0, "unknown service name"},
-		"Kerberos, no login":           {kerberosServer, asKerberos(account(t, "hv-other", r.Config, windowsSecret), serverSPN), 18456, "Login failed for user"},
-		"Kerberos where it is off":     {ntlmServer, asKerberos(good, serverSPN), 18452, "untrusted domain"},
-		"Kerberos, nobody at the KDC":  {kerberosServer, asKerberos(account(t, "hv-sql@"+r.Name, configOf(servetest.Refusing(t)), windowsSecret), serverSPN), 0, "KDC unreachable"},
-		"Kerberos, a KDC that is hung": {kerberosServer, asKerberos(account(t, "hv-sql@"+r.Name, configOf(silent.Addr().String()), windowsSecret), serverSPN), 0, "KDC not responding"},
-		"Kerberos, someone who panics": {kerberosServer, asKerberos(waiting{}, serverSPN), 0, ""},
+		"NTLM, wrong password":        {ntlmServer, asNTLM(`CORP\hv-sql`, "wrong"), 18452, "untrusted domain"},
+		"NTLM, unknown account":       {ntlmServer, asNTLM(`CORP\nobody`, windowsSecret), 18452, "untrusted domain"},
+		"NTLM, no login":              {ntlmServer, asNTLM(`CORP\hv-other`, windowsSecret), 18456, "Login failed for user"},
+		"NTLM where it is off":        {kerberosServer, asNTLM(`CORP\hv-sql`, windowsSecret), 18452, "untrusted domain"},
+		"SQL Server's logins alone":   {nil, asNTLM(`CORP\hv-sql`, windowsSecret), 18452, "untrusted domain"},
+		"Kerberos, wrong password":    {kerberosServer, asKerberos(account(t, "hv-sql", r.Config, "wrong"), serverSPN), 0, "wrong password or key"},
+		"Kerberos, unknown account":   {kerberosServer, asKerberos(account(t, "nobody", r.Config, windowsSecret), serverSPN), 0, "unknown account"},
+		"Kerberos, unknown service":   {kerberosServer, asKerberos(good, "MSSQLSvc/nowhere:1433"), 0, "unknown service name"},
+		"Kerberos, no login":          {kerberosServer, asKerberos(account(t, "hv-other", r.Config, windowsSecret), serverSPN), 18456, "Login failed for user"},
+		"Kerberos where it is off":    {ntlmServer, asKerberos(good, serverSPN), 18452, "untrusted domain"},
+		"Kerberos, nobody at the KDC": {kerberosServer, asKerberos(account(t, "hv-sql@"+r.Name, kdcConfig(t, servetest.Refusing(t)), windowsSecret), serverSPN), 0, "KDC unreachable"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := start(t, server{integrated: c.integrated}).prober(t, config.Mandatory, c.as)
-			deadline := time.Minute // for a KDC on a busy machine
-			if c.number == 0 && (c.says == "" || c.says == "KDC not responding") {
-				deadline = 2 * time.Second
-			}
-			ctx := within(t, deadline)
-			stop := servetest.Late(ctx)
-			a := p.Availability(ctx)
-			// Twice the limit, because there is only one try and the computer may be busy.
-			if late := stop(); late > 2*lateness {
+			wantRefusedProof(t, p.Availability(within(t, time.Minute)), c.number, c.says)
+		})
+	}
+}
+
+// TestALateTicketIsALoginFailure, and does not delay the probe beyond its deadline.
+func TestALateTicketIsALoginFailure(t *testing.T) {
+	for name, c := range map[string]struct {
+		tickets func(*testing.T) Tickets
+		says    string
+	}{
+		"a KDC that is hung": {func(t *testing.T) Tickets {
+			return account(t, "hv-sql@"+kdctest.Name, kdcConfig(t, listen(t).Addr().String()), windowsSecret)
+		}, "KDC not responding"},
+		"a source that ignores the deadline": {func(*testing.T) Tickets { return waiting{} }, ""},
+	} {
+		virtual.Run(t, name, func(t *testing.T) {
+			p := start(t, server{integrated: accounts(t, sspi.Options{})}).prober(t, config.Mandatory, asKerberos(c.tickets(t), serverSPN))
+			began := time.Now()
+			wantRefusedProof(t, p.Availability(within(t, deadline)), 0, c.says)
+			if late := time.Since(began) - deadline; late > lateness {
 				t.Errorf("it took %s longer than it may", late)
-			}
-			if a.Up || a.Reason != dial.Auth || a.Phase != dial.PhaseLogin || a.ErrorNumber != c.number {
-				t.Fatalf("Availability = %+v, want no more than that the proof was refused", a)
-			}
-			if text := a.Err.Error(); !strings.Contains(text, c.says) || strings.Contains(text, windowsSecret) {
-				t.Errorf("the error is %q; want it to say %q, and no secret", text, c.says)
 			}
 		})
 	}
+}
+
+func wantRefusedProof(t *testing.T, a Availability, number int32, says string) {
+	t.Helper()
+	if a.Up || a.Reason != dial.Auth || a.Phase != dial.PhaseLogin || a.ErrorNumber != number {
+		t.Fatalf("Availability = %+v, want no more than that the proof was refused", a)
+	}
+	if text := a.Err.Error(); !strings.Contains(text, says) || strings.Contains(text, windowsSecret) {
+		t.Errorf("the error is %q; want it to say %q, and no secret", text, says)
+	}
+}
+
+// kdcConfig writes a krb5.conf with one KDC.
+func kdcConfig(t *testing.T, address string) (path string) {
+	t.Helper()
+	path = filepath.Join(t.TempDir(), "krb5.conf")
+	if err := os.WriteFile(path, []byte("[realms]\n "+kdctest.Name+" = {\n kdc = "+address+"\n }\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 // waiting waits longer for tickets than it may.
@@ -213,12 +229,13 @@ func TestAnInstanceWithANewKeyGetsANewTicket(t *testing.T) {
 }
 
 func TestARefusedPortIsSeenWhereNoKDCAnswers(t *testing.T) {
-	t.Parallel()
-	f := fixture{addr: servetest.Refusing(t)}
-	p := f.prober(t, config.Mandatory, asKerberos(waiting{}, serverSPN))
-	if a := p.Availability(within(t, 900*time.Millisecond)); a.Reason != dial.Refused {
-		t.Errorf("Availability = %+v, want that the port is refused", a)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		f := fixture{addr: virtual.Port(t, wire.Refusing).Addr().String()}
+		p := f.prober(t, config.Mandatory, asKerberos(waiting{}, serverSPN))
+		if a := p.Availability(within(t, 900*time.Millisecond)); a.Reason != dial.Refused {
+			t.Errorf("Availability = %+v, want that the port is refused", a)
+		}
+	})
 }
 
 func TestAServerThatHangsInTheHandshakeIsAHang(t *testing.T) {

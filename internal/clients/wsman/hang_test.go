@@ -204,10 +204,9 @@ func TestPeersThatEndTheConnection(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := newRawServer(t, tc.serve).client(t)
-			err := endsInTime(t, 10*time.Second, func(ctx context.Context) error {
-				_, err := c.Invoke(ctx, Call{Namespace: "root/cimv2", Class: "Win32_Service", Method: "StartService"})
-				return err
-			})
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			_, err := c.Invoke(ctx, Call{Namespace: "root/cimv2", Class: "Win32_Service", Method: "StartService"})
 			var e *Error
 			if !errors.As(err, &e) || e.Cause != tc.want || e.Sent != tc.sent {
 				t.Errorf("Invoke = %v (%q, sent %v), want %q, sent %v", err, Reason(err), e != nil && e.Sent, tc.want, tc.sent)

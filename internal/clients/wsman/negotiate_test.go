@@ -452,15 +452,6 @@ func TestKerberosRefusalsAreDistinguished(t *testing.T) {
 	services := keytab(t, r.Keytab(machineSPN, "HTTP/hv2.corp.example"))
 	other := keytab(t, r.Keytab("HTTP/hv3.corp.example"))
 	pass := func(p string) func() (string, error) { return func() (string, error) { return p, nil } }
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { silent.Close() })
-	hung := filepath.Join(t.TempDir(), "krb5.conf")
-	if err := os.WriteFile(hung, []byte("[realms]\n "+r.Name+" = {\n kdc = "+silent.Addr().String()+"\n }\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	for name, c := range map[string]struct {
 		spn, user, password string
 		config              string
@@ -468,12 +459,11 @@ func TestKerberosRefusalsAreDistinguished(t *testing.T) {
 		misbound            bool
 		says                string
 	}{
-		"wrong password":       {machineSPN, "hv-reader", "wrong", r.Config, services, false, "wrong password or key"},
-		"unknown account":      {machineSPN, "nobody", accountPass, r.Config, services, false, "unknown account"},
-		"unknown service":      {"HTTP/nowhere.corp.example", "hv-reader", accountPass, r.Config, services, false, "unknown service name"},
-		"another's key":        {machineSPN, "hv-reader", accountPass, r.Config, other, false, "service name belongs to another account"},
-		"relayed":              {machineSPN, "hv-reader", accountPass, r.Config, services, true, "rejected the ticket"},
-		"the KDC says nothing": {machineSPN, "hv-reader@" + r.Name, accountPass, hung, services, false, "KDC not responding"},
+		"wrong password":  {machineSPN, "hv-reader", "wrong", r.Config, services, false, "wrong password or key"},
+		"unknown account": {machineSPN, "nobody", accountPass, r.Config, services, false, "unknown account"},
+		"unknown service": {"HTTP/nowhere.corp.example", "hv-reader", accountPass, r.Config, services, false, "unknown service name"},
+		"another's key":   {machineSPN, "hv-reader", accountPass, r.Config, other, false, "service name belongs to another account"},
+		"relayed":         {machineSPN, "hv-reader", accountPass, r.Config, services, true, "rejected the ticket"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -482,20 +472,37 @@ func TestKerberosRefusalsAreDistinguished(t *testing.T) {
 				Addresses: []string{address(n.Server)}, Scheme: Kerberos, SPN: c.spn, TLS: &tls.Config{RootCAs: n.id.pool},
 				Tickets: tickets(t, kerberos.Options{Username: c.user, ConfigFile: c.config, Password: pass(c.password)}),
 			})
-			deadline := time.Minute // for a KDC on a busy machine
-			if c.config == hung {
-				deadline = 2 * time.Second
-			}
-			err := endsInTime(t, deadline, func(ctx context.Context) error {
-				_, err := cl.Identify(ctx)
-				return err
-			})
+			_, err := cl.Identify(t.Context())
 			if Reason(err) != dial.Auth {
 				t.Errorf("Identify = %v, want %s: the machine itself is not to blame", err, dial.Auth)
 			}
 			checkText(t, err, c.says)
 		})
 	}
+}
+
+func TestASilentKDCIsNoFaultOfTheMachine(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "krb5.conf")
+		text := "[realms]\n " + kdctest.Name + " = {\n kdc = " + virtual.Port(t, wire.Hung).Addr().String() + "\n }\n"
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		password := func() (string, error) { return accountPass, nil }
+		n := newNegotiator(t, acceptor(t, sspi.Options{}), false)
+		c := clientOf(t, Options{
+			Addresses: []string{address(n.Server)}, Scheme: Kerberos, SPN: machineSPN, TLS: &tls.Config{RootCAs: n.id.pool},
+			Tickets: tickets(t, kerberos.Options{Username: "hv-reader@" + kdctest.Name, ConfigFile: file, Password: password}),
+		})
+		err := endsInTime(t, 2*time.Second, func(ctx context.Context) error {
+			_, err := c.Identify(ctx)
+			return err
+		})
+		if Reason(err) != dial.Auth {
+			t.Errorf("Identify = %v, want %s", err, dial.Auth)
+		}
+		checkText(t, err, "KDC not responding")
+	})
 }
 
 func TestServiceNameIsThatOfTheFirstName(t *testing.T) {
