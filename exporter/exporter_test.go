@@ -34,6 +34,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/test/support/offline"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 func TestMain(m *testing.M) {
@@ -241,87 +242,89 @@ func expect(t *testing.T, got map[string]float64, want map[string]float64) {
 const sql01 = `cluster="hv-cl1",sql_instance="MSSQLSERVER",vm="SQL01"`
 
 func TestProbeHealthy(t *testing.T) {
-	t.Parallel()
-	e, _ := start(t, &fakeTargets{})
-	got := values(t, get(e, http.MethodGet, probeSQL01))
-	expect(t, got, map[string]float64{
-		"probe_success{" + sql01 + "}": 1,
-		"mssql_up{" + sql01 + "}":      1,
-		`probe_collector_success{cluster="hv-cl1",collector="availability",sql_instance="MSSQLSERVER",vm="SQL01"}`:                   1,
-		`probe_failure_reason{cluster="hv-cl1",collector="availability",reason="tcp_refused",sql_instance="MSSQLSERVER",vm="SQL01"}`: 0,
-		`mssql_connect_duration_seconds{cluster="hv-cl1",phase="tcp",sql_instance="MSSQLSERVER",vm="SQL01"}`:                         0.001,
-	})
-	// Every series has the labels of its target, and none is named up.
-	for _, q := range []struct{ url, labels string }{
-		{probeSQL01, `cluster="hv-cl1" sql_instance="MSSQLSERVER" vm="SQL01"`},
-		{"/probe?module=guest&target=hv-cl1/SQL01", `cluster="hv-cl1" vm="SQL01"`},
-		{"/probe?module=hyperv&target=hv-cl1/HV1", `cluster="hv-cl1" node="HV1"`},
-		{"/probe?module=wsfc&target=hv-cl1", `cluster="hv-cl1"`},
-	} {
-		got := values(t, get(e, http.MethodGet, q.url))
-		if len(got) < 20 {
-			t.Errorf("%s: %d series, want the prober's", q.url, len(got))
-		}
-		for series := range got {
-			for _, l := range strings.Fields(q.labels) {
-				if !strings.Contains(series, l) {
-					t.Errorf("%s: %s lacks %s", q.url, series, l)
+	virtual.Test(t, func(t *testing.T) {
+		e, _ := start(t, &fakeTargets{})
+		got := values(t, get(e, http.MethodGet, probeSQL01))
+		expect(t, got, map[string]float64{
+			"probe_success{" + sql01 + "}": 1,
+			"mssql_up{" + sql01 + "}":      1,
+			`probe_collector_success{cluster="hv-cl1",collector="availability",sql_instance="MSSQLSERVER",vm="SQL01"}`:                   1,
+			`probe_failure_reason{cluster="hv-cl1",collector="availability",reason="tcp_refused",sql_instance="MSSQLSERVER",vm="SQL01"}`: 0,
+			`mssql_connect_duration_seconds{cluster="hv-cl1",phase="tcp",sql_instance="MSSQLSERVER",vm="SQL01"}`:                         0.001,
+		})
+		// Every series has the labels of its target, and none is named up.
+		for _, q := range []struct{ url, labels string }{
+			{probeSQL01, `cluster="hv-cl1" sql_instance="MSSQLSERVER" vm="SQL01"`},
+			{"/probe?module=guest&target=hv-cl1/SQL01", `cluster="hv-cl1" vm="SQL01"`},
+			{"/probe?module=hyperv&target=hv-cl1/HV1", `cluster="hv-cl1" node="HV1"`},
+			{"/probe?module=wsfc&target=hv-cl1", `cluster="hv-cl1"`},
+		} {
+			got := values(t, get(e, http.MethodGet, q.url))
+			if len(got) < 20 {
+				t.Errorf("%s: %d series, want the prober's", q.url, len(got))
+			}
+			for series := range got {
+				for _, l := range strings.Fields(q.labels) {
+					if !strings.Contains(series, l) {
+						t.Errorf("%s: %s lacks %s", q.url, series, l)
+					}
+				}
+				if strings.HasPrefix(series, "up{") {
+					t.Errorf("%s exports up", q.url)
 				}
 			}
-			if strings.HasPrefix(series, "up{") {
-				t.Errorf("%s exports up", q.url)
-			}
 		}
-	}
+	})
 }
 
 // TestOmitZeros: the rules count the two reasons that stay (TestTheRulesNeedNoZeros in package rules).
 func TestOmitZeros(t *testing.T) {
-	t.Parallel()
-	w := &fakeTargets{}
-	e, file := start(t, w)
-	full := values(t, get(e, http.MethodGet, probeSQL01))
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	write(t, file, string(text)+"exporter: {omit_zeros: true}\n")
-	if err := e.Reload(); err != nil {
-		t.Fatal(err)
-	}
-	left := values(t, get(e, http.MethodGet, probeSQL01))
-	reasons := 0
-	for name := range full {
-		_, ok := left[name]
-		reason := strings.HasPrefix(name, "probe_failure_reason{")
-		counted := strings.Contains(name, `reason="tcp_timeout"`) || strings.Contains(name, `reason="tcp_refused"`)
-		if want := !reason || counted; ok != want {
-			t.Errorf("%s is exported: %t, want %t", name, ok, want)
+	virtual.Test(t, func(t *testing.T) {
+		w := &fakeTargets{}
+		e, file := start(t, w)
+		full := values(t, get(e, http.MethodGet, probeSQL01))
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
 		}
-		if reason {
-			reasons++
+		write(t, file, string(text)+"exporter: {omit_zeros: true}\n")
+		if err := e.Reload(); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if reasons != len(dial.Reasons()) {
-		t.Errorf("%d reasons are exported by default, want all %d", reasons, len(dial.Reasons()))
-	}
-	expect(t, values(t, get(e, http.MethodGet, "/probe?module=hyperv&target=hv-cl1/HV1")), map[string]float64{
-		`probe_failure_reason{cluster="hv-cl1",collector="vms",node="HV1",reason="tcp_timeout"}`: -1,
+		left := values(t, get(e, http.MethodGet, probeSQL01))
+		reasons := 0
+		for name := range full {
+			_, ok := left[name]
+			reason := strings.HasPrefix(name, "probe_failure_reason{")
+			counted := strings.Contains(name, `reason="tcp_timeout"`) || strings.Contains(name, `reason="tcp_refused"`)
+			if want := !reason || counted; ok != want {
+				t.Errorf("%s is exported: %t, want %t", name, ok, want)
+			}
+			if reason {
+				reasons++
+			}
+		}
+		if reasons != len(dial.Reasons()) {
+			t.Errorf("%d reasons are exported by default, want all %d", reasons, len(dial.Reasons()))
+		}
+		expect(t, values(t, get(e, http.MethodGet, "/probe?module=hyperv&target=hv-cl1/HV1")), map[string]float64{
+			`probe_failure_reason{cluster="hv-cl1",collector="vms",node="HV1",reason="tcp_timeout"}`: -1,
+		})
 	})
 }
 
 func TestProbeOfAContradictoryPeerAnswersTheRest(t *testing.T) {
-	t.Parallel()
-	e, _ := start(t, &fakeTargets{})
-	got := values(t, get(e, http.MethodGet, "/probe?module=wsfc&target=hv-cl1"))
-	expect(t, got, map[string]float64{`wsfc_up{cluster="hv-cl1"}`: 1, `probe_success{cluster="hv-cl1"}`: 1})
-	if got := testutil.ToFloat64(e.metrics.gatherErrors); got != 1 {
-		t.Errorf("gather errors = %v, want 1", got)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		e, _ := start(t, &fakeTargets{})
+		got := values(t, get(e, http.MethodGet, "/probe?module=wsfc&target=hv-cl1"))
+		expect(t, got, map[string]float64{`wsfc_up{cluster="hv-cl1"}`: 1, `probe_success{cluster="hv-cl1"}`: 1})
+		if got := testutil.ToFloat64(e.metrics.gatherErrors); got != 1 {
+			t.Errorf("gather errors = %v, want 1", got)
+		}
+	})
 }
 
 func TestProbeUnhealthy(t *testing.T) {
-	t.Parallel()
 	for _, tc := range []struct {
 		reason dial.Reason
 		up     float64 // -1: absent
@@ -335,8 +338,7 @@ func TestProbeUnhealthy(t *testing.T) {
 		{dial.DNS, -1},
 		{dial.TLS, -1},
 	} {
-		t.Run(string(tc.reason), func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, string(tc.reason), func(t *testing.T) {
 			w := &fakeTargets{availability: func(context.Context) sqlserver.Availability {
 				return sqlserver.Availability{Reason: tc.reason, Err: errors.New("no"), Durations: map[dial.Phase]time.Duration{dial.PhaseTCP: time.Millisecond}}
 			}}
@@ -472,23 +474,24 @@ func TestHungCollector(t *testing.T) {
 
 // TestStuckDriver: hanging logins are counted even if their collectors have returned.
 func TestStuckDriver(t *testing.T) {
-	t.Parallel()
-	w := &fakeTargets{}
-	e, _ := start(t, w)
-	const series = `hypervigil_exporter_abandoned_queries{target="hv-cl1/SQL01/MSSQLSERVER"}`
-	if body := get(e, http.MethodGet, "/metrics").Body.String(); strings.Contains(body, series) {
-		t.Error("/metrics has logins that hang before there are any")
-	}
-	w.abandoned.Store(2)
-	w.stale.Store(3)
-	if body := get(e, http.MethodGet, "/metrics").Body.String(); !strings.Contains(body, "hypervigil_exporter_stale_names 3\n") {
-		t.Error("/metrics lacks three names that are answered from memory")
-	}
-	e.runs.addHung(hungKey{"hv-cl1/SQL01/MSSQLSERVER", "availability"}, 1)
-	if body := get(e, http.MethodGet, "/metrics").Body.String(); !strings.Contains(body, series+" 3\n") {
-		t.Error("/metrics lacks two logins that hang, and a collector")
-	}
-	e.runs.addHung(hungKey{"hv-cl1/SQL01/MSSQLSERVER", "availability"}, -1)
+	virtual.Test(t, func(t *testing.T) {
+		w := &fakeTargets{}
+		e, _ := start(t, w)
+		const series = `hypervigil_exporter_abandoned_queries{target="hv-cl1/SQL01/MSSQLSERVER"}`
+		if body := get(e, http.MethodGet, "/metrics").Body.String(); strings.Contains(body, series) {
+			t.Error("/metrics has logins that hang before there are any")
+		}
+		w.abandoned.Store(2)
+		w.stale.Store(3)
+		if body := get(e, http.MethodGet, "/metrics").Body.String(); !strings.Contains(body, "hypervigil_exporter_stale_names 3\n") {
+			t.Error("/metrics lacks three names that are answered from memory")
+		}
+		e.runs.addHung(hungKey{"hv-cl1/SQL01/MSSQLSERVER", "availability"}, 1)
+		if body := get(e, http.MethodGet, "/metrics").Body.String(); !strings.Contains(body, series+" 3\n") {
+			t.Error("/metrics lacks two logins that hang, and a collector")
+		}
+		e.runs.addHung(hungKey{"hv-cl1/SQL01/MSSQLSERVER", "availability"}, -1)
+	})
 }
 
 // TestHungLeftovers: if a node does not respond although the collectors have returned, the remaining queries are counted and limited like
@@ -620,20 +623,21 @@ func TestConcurrentScrapesShareOneAnswer(t *testing.T) {
 }
 
 func TestPanicInACollectorIsItsOwnFailure(t *testing.T) {
-	t.Parallel()
-	w := &fakeTargets{availability: func(context.Context) sqlserver.Availability { panic("boom") }}
-	e, _ := start(t, w)
-	var logged bytes.Buffer
-	e.logger = log.NewLogfmtLogger(&logged)
-	expect(t, values(t, get(e, http.MethodGet, probeSQL01)), map[string]float64{
-		"probe_success{" + sql01 + "}": 0,
-		`probe_failure_reason{cluster="hv-cl1",collector="availability",reason="other",sql_instance="MSSQLSERVER",vm="SQL01"}`: 1,
-	})
-	for _, want := range []string{"panic=boom", "TestPanicInACollectorIsItsOwnFailure"} {
-		if !strings.Contains(logged.String(), want) {
-			t.Errorf("the log lacks %q: %s", want, logged.String())
+	virtual.Test(t, func(t *testing.T) {
+		w := &fakeTargets{availability: func(context.Context) sqlserver.Availability { panic("boom") }}
+		e, _ := start(t, w)
+		var logged bytes.Buffer
+		e.logger = log.NewLogfmtLogger(&logged)
+		expect(t, values(t, get(e, http.MethodGet, probeSQL01)), map[string]float64{
+			"probe_success{" + sql01 + "}": 0,
+			`probe_failure_reason{cluster="hv-cl1",collector="availability",reason="other",sql_instance="MSSQLSERVER",vm="SQL01"}`: 1,
+		})
+		for _, want := range []string{"panic=boom", "TestPanicInACollectorIsItsOwnFailure"} {
+			if !strings.Contains(logged.String(), want) {
+				t.Errorf("the log lacks %q: %s", want, logged.String())
+			}
 		}
-	}
+	})
 }
 
 func TestServiceDiscovery(t *testing.T) {
@@ -836,32 +840,33 @@ func TestReloadDuringAProbe(t *testing.T) {
 }
 
 func TestDebugShowsLogMetricsAndConfiguration(t *testing.T) {
-	t.Parallel()
-	w := &fakeTargets{availability: func(context.Context) sqlserver.Availability {
-		return sqlserver.Availability{Reason: dial.Refused, Err: errors.New("connection refused")}
-	}}
-	e, _ := start(t, w)
-	got := get(e, http.MethodGet, probeSQL01+"&debug=true")
-	body := got.Body.String()
-	for _, want := range []string{
-		"# probe of hv-cl1/SQL01/MSSQLSERVER with module mssql_availability, timeout 900ms",
-		"\n# result\navailability: tcp_refused, ",
-		`msg="login attempted" up=false reason=tcp_refused err="connection refused"`,
-		`msg="collector completed"`,
-		"mssql_up{" + sql01 + "} 0",
-		"prober: mssql",
-		"address: v1:1433",
-	} {
-		if !strings.Contains(body, want) {
-			t.Errorf("the page lacks %q", want)
+	virtual.Test(t, func(t *testing.T) {
+		w := &fakeTargets{availability: func(context.Context) sqlserver.Availability {
+			return sqlserver.Availability{Reason: dial.Refused, Err: errors.New("connection refused")}
+		}}
+		e, _ := start(t, w)
+		got := get(e, http.MethodGet, probeSQL01+"&debug=true")
+		body := got.Body.String()
+		for _, want := range []string{
+			"# probe of hv-cl1/SQL01/MSSQLSERVER with module mssql_availability, timeout 900ms",
+			"\n# result\navailability: tcp_refused, ",
+			`msg="login attempted" up=false reason=tcp_refused err="connection refused"`,
+			`msg="collector completed"`,
+			"mssql_up{" + sql01 + "} 0",
+			"prober: mssql",
+			"address: v1:1433",
+		} {
+			if !strings.Contains(body, want) {
+				t.Errorf("the page lacks %q", want)
+			}
 		}
-	}
-	if strings.Contains(body, secret) {
-		t.Error("the page shows a secret")
-	}
-	if t.Failed() {
-		t.Log(body)
-	}
+		if strings.Contains(body, secret) {
+			t.Error("the page shows a secret")
+		}
+		if t.Failed() {
+			t.Log(body)
+		}
+	})
 }
 
 func TestLandingPageLinksEveryProbe(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/config"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // detailed is a node with data for all collectors.
@@ -50,45 +51,47 @@ func detailed() *fake {
 }
 
 func TestGoldenDetails(t *testing.T) {
-	t.Parallel()
-	alone := detailed()
-	alone.witness = nil
-	blind := detailed()
-	blind.partitionsErr = &probe.Error{Why: dial.Permission, Err: errors.New("denied")}
-	if r := run(t, prober(blind, well("HV2"), well("HV3")), "volumes", time.Second); probe.Reason(r.Err) != dial.Permission || len(r.Metrics) != 21 {
-		t.Errorf("partitions that cannot be read: %v, %d metrics, want the faults' 21", r.Err, len(r.Metrics))
-	}
-	for name, tc := range map[string]struct {
-		collector string
-		node      *fake
-	}{
-		"networks":     {"networks", detailed()},
-		"volumes":      {"volumes", detailed()},
-		"witness":      {"witness", detailed()},
-		"witness_none": {"witness", alone},
-		"owners":       {"owners", detailed()},
-	} {
-		r := run(t, prober(tc.node, well("HV2"), well("HV3")), tc.collector, time.Second)
-		if r.Err != nil {
-			t.Errorf("%s: %v", name, r.Err)
+	virtual.Test(t, func(t *testing.T) {
+		alone := detailed()
+		alone.witness = nil
+		blind := detailed()
+		blind.partitionsErr = &probe.Error{Why: dial.Permission, Err: errors.New("denied")}
+		if r := run(t, prober(blind, well("HV2"), well("HV3")), "volumes", time.Second); probe.Reason(r.Err) != dial.Permission || len(r.Metrics) != 21 {
+			t.Errorf("partitions that cannot be read: %v, %d metrics, want the faults' 21", r.Err, len(r.Metrics))
 		}
-		probetest.Golden(t, name, r.Metrics)
-	}
+		for name, tc := range map[string]struct {
+			collector string
+			node      *fake
+		}{
+			"networks":     {"networks", detailed()},
+			"volumes":      {"volumes", detailed()},
+			"witness":      {"witness", detailed()},
+			"witness_none": {"witness", alone},
+			"owners":       {"owners", detailed()},
+		} {
+			r := run(t, prober(tc.node, well("HV2"), well("HV3")), tc.collector, time.Second)
+			if r.Err != nil {
+				t.Errorf("%s: %v", name, r.Err)
+			}
+			probetest.Golden(t, name, r.Metrics)
+		}
+	})
 }
 
 // TestDetailsOfNobody: if no node responds, there are no series, and the reason is that of the first node.
 func TestDetailsOfNobody(t *testing.T) {
-	t.Parallel()
-	for _, collector := range []string{"networks", "volumes", "witness", "owners"} {
-		bad := func() *fake { return &fake{err: &probe.Error{Why: dial.Permission, Err: errors.New("denied")}} }
-		r := run(t, prober(bad(), bad(), bad()), collector, time.Second)
-		if got := probe.Reason(r.Err); got != dial.Permission {
-			t.Errorf("%s: reason = %q, want %q", collector, got, dial.Permission)
+	virtual.Test(t, func(t *testing.T) {
+		for _, collector := range []string{"networks", "volumes", "witness", "owners"} {
+			bad := func() *fake { return &fake{err: &probe.Error{Why: dial.Permission, Err: errors.New("denied")}} }
+			r := run(t, prober(bad(), bad(), bad()), collector, time.Second)
+			if got := probe.Reason(r.Err); got != dial.Permission {
+				t.Errorf("%s: reason = %q, want %q", collector, got, dial.Permission)
+			}
+			if len(r.Metrics) != 0 {
+				t.Errorf("%s: %d series without data", collector, len(r.Metrics))
+			}
 		}
-		if len(r.Metrics) != 0 {
-			t.Errorf("%s: %d series without data", collector, len(r.Metrics))
-		}
-	}
+	})
 }
 
 // TestDetailsHedge: a node that does not respond costs only a quarter of the time.
@@ -111,45 +114,47 @@ func TestDetailsHedge(t *testing.T) {
 
 // TestLargestOwnersStayBounded has 64 nodes and 8,000 VMs. 1,000 of them are configured and cannot run on four of the nodes.
 func TestLargestOwnersStayBounded(t *testing.T) {
-	t.Parallel()
-	cl := &config.Cluster{Name: "large"}
-	o := ownership{possible: map[string][]string{}, preferred: map[string][]string{}}
-	var nodes []string
-	for i := range 64 {
-		name := fmt.Sprintf("N%d", i)
-		nodes = append(nodes, name)
-		cl.Nodes = append(cl.Nodes, &config.Node{Name: name})
-	}
-	for i := range 8000 {
-		name := fmt.Sprintf("VM%d", i)
-		if i < 1000 {
-			cl.VirtualMachines = append(cl.VirtualMachines, &config.VirtualMachine{Name: name})
+	virtual.Test(t, func(t *testing.T) {
+		cl := &config.Cluster{Name: "large"}
+		o := ownership{possible: map[string][]string{}, preferred: map[string][]string{}}
+		var nodes []string
+		for i := range 64 {
+			name := fmt.Sprintf("N%d", i)
+			nodes = append(nodes, name)
+			cl.Nodes = append(cl.Nodes, &config.Node{Name: name})
 		}
-		o.vmResources = append(o.vmResources, wmi.Resource{Name: name, Group: name})
-		o.possible[name], o.preferred[name] = nodes[4:], nodes[4:8]
-	}
-	node := &fake{ownership: o}
-	sources := make(map[string]Source, len(nodes))
-	for _, n := range nodes {
-		sources[n] = node
-	}
-	r := run(t, New(Options{Cluster: cl, Sources: sources}), "owners", time.Second)
-	if r.Err != nil || len(r.Metrics) == 0 || len(r.Metrics) > 80_000 {
-		t.Errorf("%d series, %v, want at most 80,000", len(r.Metrics), r.Err)
-	}
-	asked := node.ownersAsked.Load()
-	if asked == nil || len(*asked) != 1000 || (*asked)[999] != "VM999" {
-		t.Errorf("asked for the owners of %v, want those of our 1,000 virtual machines and no other", asked)
-	}
+		for i := range 8000 {
+			name := fmt.Sprintf("VM%d", i)
+			if i < 1000 {
+				cl.VirtualMachines = append(cl.VirtualMachines, &config.VirtualMachine{Name: name})
+			}
+			o.vmResources = append(o.vmResources, wmi.Resource{Name: name, Group: name})
+			o.possible[name], o.preferred[name] = nodes[4:], nodes[4:8]
+		}
+		node := &fake{ownership: o}
+		sources := make(map[string]Source, len(nodes))
+		for _, n := range nodes {
+			sources[n] = node
+		}
+		r := run(t, New(Options{Cluster: cl, Sources: sources}), "owners", time.Second)
+		if r.Err != nil || len(r.Metrics) == 0 || len(r.Metrics) > 80_000 {
+			t.Errorf("%d series, %v, want at most 80,000", len(r.Metrics), r.Err)
+		}
+		asked := node.ownersAsked.Load()
+		if asked == nil || len(*asked) != 1000 || (*asked)[999] != "VM999" {
+			t.Errorf("asked for the owners of %v, want those of our 1,000 virtual machines and no other", asked)
+		}
+	})
 }
 
 // TestOwnersOfASmallClusterAreOneQuestion: if there are few rows, one query reads them all.
 func TestOwnersOfASmallClusterAreOneQuestion(t *testing.T) {
-	t.Parallel()
-	node := detailed()
-	if r := run(t, prober(node, well("HV2"), well("HV3")), "owners", time.Second); r.Err != nil || node.ownersAsked.Load() != nil {
-		t.Errorf("%v, asked for %v, want one question for all", r.Err, node.ownersAsked.Load())
-	}
+	virtual.Test(t, func(t *testing.T) {
+		node := detailed()
+		if r := run(t, prober(node, well("HV2"), well("HV3")), "owners", time.Second); r.Err != nil || node.ownersAsked.Load() != nil {
+			t.Errorf("%v, asked for %v, want one question for all", r.Err, node.ownersAsked.Load())
+		}
+	})
 }
 
 func TestEveryDetailHasALabel(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/config"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -207,12 +208,13 @@ func more(by string) *fake {
 }
 
 func TestGoldenCluster(t *testing.T) {
-	t.Parallel()
-	r := run(t, prober(more("HV1"), well("HV2"), well("HV3")), "cluster", time.Second)
-	if r.Err != nil {
-		t.Fatal(r.Err)
-	}
-	probetest.Golden(t, "cluster", r.Metrics)
+	virtual.Test(t, func(t *testing.T) {
+		r := run(t, prober(more("HV1"), well("HV2"), well("HV3")), "cluster", time.Second)
+		if r.Err != nil {
+			t.Fatal(r.Err)
+		}
+		probetest.Golden(t, "cluster", r.Metrics)
+	})
 }
 
 // TestUnknownVMsNeedAList: without other_vms nobody has said anything about the VMs that are not configured.
@@ -231,53 +233,56 @@ func TestUnknownVMsNeedAList(t *testing.T) {
 }
 
 func TestGoldenClusterFailed(t *testing.T) {
-	t.Parallel()
-	for name, reason := range map[string]dial.Reason{"cluster_refused": dial.Refused, "cluster_silent": dial.TCPTimeout} {
-		bad := func() *fake { return &fake{err: &probe.Error{Why: reason, Err: errors.New("no")}} }
-		r := run(t, prober(bad(), bad(), bad()), "cluster", time.Second)
-		if got := probe.Reason(r.Err); got != reason {
-			t.Errorf("%s: reason = %q, want %q", name, got, reason)
+	virtual.Test(t, func(t *testing.T) {
+		for name, reason := range map[string]dial.Reason{"cluster_refused": dial.Refused, "cluster_silent": dial.TCPTimeout} {
+			bad := func() *fake { return &fake{err: &probe.Error{Why: reason, Err: errors.New("no")}} }
+			r := run(t, prober(bad(), bad(), bad()), "cluster", time.Second)
+			if got := probe.Reason(r.Err); got != reason {
+				t.Errorf("%s: reason = %q, want %q", name, got, reason)
+			}
+			probetest.Golden(t, name, r.Metrics)
 		}
-		probetest.Golden(t, name, r.Metrics)
-	}
+	})
 }
 
 // TestGoldenViews: two nodes have lost the third, which is isolated.
 func TestGoldenViews(t *testing.T) {
-	t.Parallel()
-	majority := func(by string) *fake {
-		v := view(by)
-		v.Nodes[2].State = wmi.NodeDown
-		v.Groups[1].Owner = "HV1"
-		return &fake{view: v}
-	}
-	minority := view("HV3")
-	minority.Nodes[0].State, minority.Nodes[1].State = wmi.NodeDown, wmi.NodeDown
-	for name, hv3 := range map[string]*fake{
-		"views_agree":     nil,
-		"views_partition": {view: minority},
-		"views_dead":      {err: &probe.Error{Why: dial.TCPTimeout, Err: errors.New("silent")}},
-	} {
-		p := prober(majority("HV1"), majority("HV2"), hv3)
-		if hv3 == nil {
-			p = prober(well("HV1"), well("HV2"), well("HV3"))
+	virtual.Test(t, func(t *testing.T) {
+		majority := func(by string) *fake {
+			v := view(by)
+			v.Nodes[2].State = wmi.NodeDown
+			v.Groups[1].Owner = "HV1"
+			return &fake{view: v}
 		}
-		r := run(t, p, "views", time.Second)
-		if r.Err != nil {
-			t.Errorf("%s: %v", name, r.Err)
+		minority := view("HV3")
+		minority.Nodes[0].State, minority.Nodes[1].State = wmi.NodeDown, wmi.NodeDown
+		for name, hv3 := range map[string]*fake{
+			"views_agree":     nil,
+			"views_partition": {view: minority},
+			"views_dead":      {err: &probe.Error{Why: dial.TCPTimeout, Err: errors.New("silent")}},
+		} {
+			p := prober(majority("HV1"), majority("HV2"), hv3)
+			if hv3 == nil {
+				p = prober(well("HV1"), well("HV2"), well("HV3"))
+			}
+			r := run(t, p, "views", time.Second)
+			if r.Err != nil {
+				t.Errorf("%s: %v", name, r.Err)
+			}
+			probetest.Golden(t, name, r.Metrics)
 		}
-		probetest.Golden(t, name, r.Metrics)
-	}
+	})
 }
 
 func TestViewsFailWhereNoNodeAnswers(t *testing.T) {
-	t.Parallel()
-	bad := func() *fake { return &fake{err: &probe.Error{Why: dial.Auth, Err: errors.New("401")}} }
-	r := run(t, prober(bad(), bad(), bad()), "views", time.Second)
-	if got := probe.Reason(r.Err); got != dial.Auth {
-		t.Errorf("reason = %q, want %q", got, dial.Auth)
-	}
-	probetest.Golden(t, "views_none", r.Metrics)
+	virtual.Test(t, func(t *testing.T) {
+		bad := func() *fake { return &fake{err: &probe.Error{Why: dial.Auth, Err: errors.New("401")}} }
+		r := run(t, prober(bad(), bad(), bad()), "views", time.Second)
+		if got := probe.Reason(r.Err); got != dial.Auth {
+			t.Errorf("reason = %q, want %q", got, dial.Auth)
+		}
+		probetest.Golden(t, "views_none", r.Metrics)
+	})
 }
 
 // answeredBy returns the node whose view was exported.
@@ -397,17 +402,18 @@ func TestASlowClusterIsAskedOnce(t *testing.T) {
 }
 
 func TestClusterStartsAtTheLastGoodNode(t *testing.T) {
-	t.Parallel()
-	hv1, hv2, hv3 := &fake{err: errors.New("no")}, well("HV2"), well("HV3")
-	p := prober(hv1, hv2, hv3)
-	for range 2 {
-		if got := answeredBy(t, run(t, p, "cluster", time.Second)); got != "HV2" {
-			t.Fatalf("view of %s, want that of HV2", got)
+	virtual.Test(t, func(t *testing.T) {
+		hv1, hv2, hv3 := &fake{err: errors.New("no")}, well("HV2"), well("HV3")
+		p := prober(hv1, hv2, hv3)
+		for range 2 {
+			if got := answeredBy(t, run(t, p, "cluster", time.Second)); got != "HV2" {
+				t.Fatalf("view of %s, want that of HV2", got)
+			}
 		}
-	}
-	if got := hv1.asked.Load(); got != 1 {
-		t.Errorf("HV1 was asked %d times, want once", got)
-	}
+		if got := hv1.asked.Load(); got != 1 {
+			t.Errorf("HV1 was asked %d times, want once", got)
+		}
+	})
 }
 
 // TestCollectorsShareAnswers runs both collectors in parallel, like a probe. No node gets a query twice, and one that does not respond does
