@@ -19,6 +19,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/ledger/etcd"
 	"github.com/hypervigil/hypervigil/internal/ledger/ledgertest"
 	"github.com/hypervigil/hypervigil/internal/test/support/etcdtest"
+	"github.com/hypervigil/hypervigil/internal/test/support/quiet"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
 )
 
@@ -106,10 +107,8 @@ func TestEtcdKnowsWhatWasWritten(t *testing.T) {
 
 // TestEtcdWithoutQuorum stops two of three members and continues them.
 func TestEtcdWithoutQuorum(t *testing.T) {
+	quiet.Need(t) // a commit must keep its deadline
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes ten seconds")
-	}
 	cluster := etcdtest.Start(t, 3, "--unsafe-no-fsync")
 	const deadline = 3 * time.Second
 	e := openEtcd(t, etcd.Options{Endpoints: etcdtest.URLs(cluster), Deadline: deadline})

@@ -12,6 +12,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/ledger/etcd"
 	"github.com/hypervigil/hypervigil/internal/ledger/leader"
 	"github.com/hypervigil/hypervigil/internal/test/support/etcdtest"
+	"github.com/hypervigil/hypervigil/internal/test/support/quiet"
 )
 
 func open(t *testing.T, cluster []*etcdtest.Member, prefix string) *etcd.Store {
@@ -113,6 +114,7 @@ func TestAnotherCanLead(t *testing.T) {
 
 // TestTheLeaderStopsFirst ends etcd. The leader has to stop before the lease is over, and must not begin again.
 func TestTheLeaderStopsFirst(t *testing.T) {
+	quiet.Need(t)
 	t.Parallel()
 	cluster := etcdtest.Start(t, 1, "--unsafe-no-fsync")
 	e := open(t, cluster, "")
