@@ -191,7 +191,10 @@ func (c *chain) serve() *served {
 // machine makes longer.
 func until(t *testing.T, what string, atMost time.Duration, ok func() (bool, string)) {
 	t.Helper()
-	const step = 50 * time.Millisecond
+	step := 50 * time.Millisecond
+	if virtual.Network() != nil {
+		step = 250 * time.Millisecond // waiting is free there, and checking is not
+	}
 	for waited := time.Duration(0); ; waited += step {
 		done, seen := ok()
 		if done {
