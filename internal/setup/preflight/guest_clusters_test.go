@@ -7,11 +7,11 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // TestWhatIsIntendedPasses: no setting can change these, so they are notes and no errors.
 func TestWhatIsIntendedPasses(t *testing.T) {
-	t.Parallel()
 	group, instance, alone := model.Default(model.Quick()), model.Default(model.Quick()), model.Default(model.Quick())
 	group.AvailabilityGroups = []model.AvailabilityGroup{{Name: "ag1", Replicas: []string{"SQL01/MSSQLSERVER", "SQL02/MSSQLSERVER"}}}
 	instance.VMs[1].Instances = nil
@@ -21,8 +21,7 @@ func TestWhatIsIntendedPasses(t *testing.T) {
 		alone.VMs[n].Node = "HV1"
 	}
 	for want, spec := range map[string]model.Spec{"availability groups": group, "failover cluster instance": instance, "one node": alone} {
-		t.Run(want, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, want, func(t *testing.T) {
 			s := start(t, spec)
 			for _, replicas := range []bool{false, true} {
 				r := s.run(t, func(c *config.Config) { c.Receiver.Policies["standard"].StartReplicas = replicas })

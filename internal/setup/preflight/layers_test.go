@@ -11,6 +11,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/setup/preflight"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // clusterWords finds a line that somebody without a cluster should not have to read.
@@ -36,7 +37,6 @@ func wantOne(t *testing.T, r preflight.Report, want string) {
 }
 
 func TestWithoutACluster(t *testing.T) {
-	t.Parallel()
 	single := model.Single(model.Quick())
 	branch := model.Branch(model.Quick())
 	for name, tt := range map[string]struct {
@@ -65,8 +65,7 @@ func TestWithoutACluster(t *testing.T) {
 		},
 		"a VM that no host has": {spec: branch, change: vm(func(v *config.VirtualMachine) { v.VMName = "GONE" }), want: "Set vm_name"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, name, func(t *testing.T) {
 			s := start(t, tt.spec)
 			s.prometheus.pools = slices.DeleteFunc(s.prometheus.pools, func(job string) bool {
 				return job == "wsfc" || job == "hyperv" && len(tt.spec.Nodes) == 0
@@ -92,40 +91,43 @@ func TestWithoutACluster(t *testing.T) {
 }
 
 func TestAStandaloneVMThatIsOffIsNoFaultOfTheSetup(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("it waits for a silent VM")
 	}
-	s := start(t, model.Branch(model.Quick()))
-	if _, err := s.Inject(model.Request{Fault: model.VMOff, VM: "SQL11"}); err != nil {
-		t.Fatal(err)
-	}
-	if r := s.run(t, nil); r.Failed() || !strings.Contains(shown(r), "branch/SQL11: the VM does not run") {
-		t.Errorf("want only that SQL11 does not run:\n%s", shown(r))
-	}
+	virtual.Test(t, func(t *testing.T) {
+		s := start(t, model.Branch(model.Quick()))
+		if _, err := s.Inject(model.Request{Fault: model.VMOff, VM: "SQL11"}); err != nil {
+			t.Fatal(err)
+		}
+		if r := s.run(t, nil); r.Failed() || !strings.Contains(shown(r), "branch/SQL11: the VM does not run") {
+			t.Errorf("want only that SQL11 does not run:\n%s", shown(r))
+		}
+	})
 }
 
 func TestAllLayersInOneEntry(t *testing.T) {
-	t.Parallel()
-	spec := model.Default(model.Quick())
-	spec.VMs = spec.VMs[:3]
-	spec.VMs[1].RunsOn = config.LayerHost
-	spec.VMs[2].RunsOn = config.LayerWindows
-	if r := start(t, spec).run(t, nil); len(r.Findings)+len(r.Unchecked) > 0 {
-		t.Errorf("want no finding:\n%s", shown(r))
-	}
+	virtual.Test(t, func(t *testing.T) {
+		spec := model.Default(model.Quick())
+		spec.VMs = spec.VMs[:3]
+		spec.VMs[1].RunsOn = config.LayerHost
+		spec.VMs[2].RunsOn = config.LayerWindows
+		if r := start(t, spec).run(t, nil); len(r.Findings)+len(r.Unchecked) > 0 {
+			t.Errorf("want no finding:\n%s", shown(r))
+		}
+	})
 }
 
 func TestAClusteredVMWithRunsOnHost(t *testing.T) {
-	t.Parallel()
-	spec := model.Default(model.Quick())
-	spec.VMs = spec.VMs[:1]
-	s := start(t, spec)
-	for _, entry := range []config.Layer{config.LayerCluster, config.LayerHost} {
-		r := s.run(t, func(c *config.Config) {
-			c.Clusters[0].RunsOn = entry
-			c.Clusters[0].VirtualMachines[0].RunsOn = config.LayerHost
-		})
-		wantOne(t, r, `"runs_on: host" belongs to a failover cluster. | hv-lab/SQL01 |`)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		spec := model.Default(model.Quick())
+		spec.VMs = spec.VMs[:1]
+		s := start(t, spec)
+		for _, entry := range []config.Layer{config.LayerCluster, config.LayerHost} {
+			r := s.run(t, func(c *config.Config) {
+				c.Clusters[0].RunsOn = entry
+				c.Clusters[0].VirtualMachines[0].RunsOn = config.LayerHost
+			})
+			wantOne(t, r, `"runs_on: host" belongs to a failover cluster. | hv-lab/SQL01 |`)
+		}
+	})
 }

@@ -1,16 +1,11 @@
-// These tests make thousands of TLS handshakes. With the race detector, the post-quantum key exchange would delay answers until they are late.
-//go:debug tlsmlkem=0
-
 package preflight_test
 
 import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -28,6 +23,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/setup/generate"
 	"github.com/hypervigil/hypervigil/internal/setup/preflight"
 	"github.com/hypervigil/hypervigil/internal/test/support/offline"
+	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 func TestMain(m *testing.M) {
@@ -66,19 +63,17 @@ func start(t *testing.T, spec model.Spec) fixture {
 	return startAs(t, lab.Options{Spec: spec})
 }
 
-// startAs is start for any lab; Dir and Logger are set here.
+// startAs is start for any lab; Dir, Logger and Memory are set here.
 func startAs(t *testing.T, o lab.Options) fixture {
 	t.Helper()
-	if runtime.GOOS != "linux" {
-		t.Skip("the lab's dead machines need Linux")
-	}
+	ostest.NeedDeadPorts(t)
 	if len(o.Spec.VMs) == 0 {
 		o.Spec = model.Default(model.Quick())
 		for n := range o.Spec.VMs { // as the manual recommends
 			o.Spec.VMs[n].Recovery = model.Recovering(time.Second, wmi.RecoverRestart, wmi.RecoverRestart, wmi.RecoverNothing)
 		}
 	}
-	o.Dir, o.Logger = t.TempDir(), log.NewNopLogger()
+	o.Dir, o.Logger, o.Memory = t.TempDir(), log.NewNopLogger(), virtual.Network()
 	l, err := lab.Start(o)
 	if err != nil {
 		t.Fatal(err)
@@ -89,9 +84,7 @@ func startAs(t *testing.T, o lab.Options) fixture {
 		}
 	})
 	am, prom := &alertmanager{}, newPrometheus(t)
-	server := httptest.NewServer(am)
-	t.Cleanup(server.Close)
-	path, err := l.Config(lab.ConfigOptions{Alertmanagers: []string{server.URL}})
+	path, err := l.Config(lab.ConfigOptions{Alertmanagers: []string{virtual.Serve(t, am)}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,18 +134,19 @@ func texts(list []preflight.Finding) []string {
 }
 
 func TestAHealthyClusterHasNoFinding(t *testing.T) {
-	t.Parallel()
-	s := start(t, model.Spec{})
-	r := s.run(t, nil)
-	if len(r.Findings)+len(r.Notes)+len(r.Unchecked) > 0 || r.Failed() {
-		t.Errorf("findings = %s\nnotes = %s\nunchecked = %+v",
-			strings.Join(texts(r.Findings), "\n"), strings.Join(texts(r.Notes), "\n"), r.Unchecked)
-	}
-	for vm, c := range s.Counters().VMs {
-		if len(c.Commands) > 0 {
-			t.Errorf("%s got commands: %v", vm, c.Commands)
+	virtual.Test(t, func(t *testing.T) {
+		s := start(t, model.Spec{})
+		r := s.run(t, nil)
+		if len(r.Findings)+len(r.Notes)+len(r.Unchecked) > 0 || r.Failed() {
+			t.Errorf("findings = %s\nnotes = %s\nunchecked = %+v",
+				strings.Join(texts(r.Findings), "\n"), strings.Join(texts(r.Notes), "\n"), r.Unchecked)
 		}
-	}
+		for vm, c := range s.Counters().VMs {
+			if len(c.Commands) > 0 {
+				t.Errorf("%s got commands: %v", vm, c.Commands)
+			}
+		}
+	})
 }
 
 // secret puts another password in the place of a credential's.
@@ -198,12 +192,11 @@ func property(name string, value func(any) any) func([]wsmanserver.Instance) []w
 
 // TestMisconfigurations: each is found, with the place and what helps, and nothing else is reported.
 func TestMisconfigurations(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("it runs preflight many times")
 	}
 	const first = 0
-	s := start(t, model.Spec{})
+	var s fixture // of the subtest that runs
 	foreign, err := lab.NewAuthority(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -252,7 +245,7 @@ func TestMisconfigurations(t *testing.T) {
 			want:   []string{"error connection: WinRM does not answer on port 1, which is not its usual one. | hv-lab/HV1 |*Remove the port"},
 		},
 		"address of another node": {
-			change: node(first, s.Address("HV2")),
+			change: func(c *config.Config) { node(first, s.Address("HV2"))(c) },
 			want:   []string{"error name: The address of a node leads to another computer. | hv-lab/HV1 |"},
 		},
 		"typo in the name of a node": {
@@ -369,17 +362,18 @@ func TestMisconfigurations(t *testing.T) {
 		},
 	}
 	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) { tt.check(t, s) }) // one after the other, because they share the lab
+		virtual.Run(t, name, func(t *testing.T) {
+			s = start(t, model.Spec{})
+			tt.check(t, s)
+		})
 	}
 }
 
 // TestAsInstalled has a configuration that does not fit to Windows and SQL Server as they are installed.
 func TestAsInstalled(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("it runs preflight many times")
 	}
-	s := startAs(t, lab.Options{Scheme: config.NTLM, SQLSetup: true})
 	for name, tt := range map[string]misconfiguration{
 		"healthy": {},
 		"the scheme basic": {
@@ -392,13 +386,12 @@ func TestAsInstalled(t *testing.T) {
 			want:   []string{"error certificate: SQL Server has no certificate.*| hv-lab/SQL01/MSSQLSERVER |*tls.verify: false"},
 		},
 	} {
-		t.Run(name, func(t *testing.T) { tt.check(t, s) })
+		virtual.Run(t, name, func(t *testing.T) { tt.check(t, startAs(t, lab.Options{Scheme: config.NTLM, SQLSetup: true})) })
 	}
 }
 
 // TestFaultsThatLast are those of which a lab does not recover at once.
 func TestFaultsThatLast(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("it runs preflight many times")
 	}
@@ -417,8 +410,7 @@ func TestFaultsThatLast(t *testing.T) {
 		},
 	}
 	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, name, func(t *testing.T) {
 			tt.check(t, start(t, model.Spec{}))
 		})
 	}
@@ -475,115 +467,122 @@ func (f fixture) awaitDrain(t *testing.T, node string) {
 
 // TestAVMThatIsOff is no error, and needs no firewall rule.
 func TestAVMThatIsOff(t *testing.T) {
-	t.Parallel()
-	s := start(t, model.Spec{})
-	s.With(func(m *model.Model) { m.VM("SQL01").State = wmi.VMOff })
-	r := s.run(t, nil)
-	if len(r.Findings) > 0 || len(r.Unchecked) != 1 || !strings.HasPrefix(r.Unchecked[0].Reason, "hv-lab/SQL01: the VM does not run") {
-		t.Errorf("findings = %s, not checked = %+v", texts(r.Findings), r.Unchecked)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		s := start(t, model.Spec{})
+		s.With(func(m *model.Model) { m.VM("SQL01").State = wmi.VMOff })
+		r := s.run(t, nil)
+		if len(r.Findings) > 0 || len(r.Unchecked) != 1 || !strings.HasPrefix(r.Unchecked[0].Reason, "hv-lab/SQL01: the VM does not run") {
+			t.Errorf("findings = %s, not checked = %+v", texts(r.Findings), r.Unchecked)
+		}
+	})
 }
 
 func TestAlertmanagerCannotDeliver(t *testing.T) {
-	t.Parallel()
-	s := start(t, model.Spec{})
-	s.alertmanager.alert.Store(map[string]map[string]string{
-		"labels":      {"alertname": "HypervigilAlertmanagerFailing", "severity": "critical"},
-		"annotations": {"summary": "Alertmanager cannot deliver.", "description": "Read its log."},
+	virtual.Test(t, func(t *testing.T) {
+		s := start(t, model.Spec{})
+		s.alertmanager.alert.Store(map[string]map[string]string{
+			"labels":      {"alertname": "HypervigilAlertmanagerFailing", "severity": "critical"},
+			"annotations": {"summary": "Alertmanager cannot deliver.", "description": "Read its log."},
+		})
+		misconfiguration{want: []string{"error alerting: Alertmanager cannot deliver. | http://127.0.0.1:*Read its log."}}.check(t, s)
 	})
-	misconfiguration{want: []string{"error alerting: Alertmanager cannot deliver. | http://127.0.0.1:*Read its log."}}.check(t, s)
 }
 
 func TestAlertmanagerWithoutARoute(t *testing.T) {
-	t.Parallel()
-	s := start(t, model.Spec{})
-	s.alertmanager.config.Store("route: {receiver: people}\nreceivers: [{name: people}]\n" +
-		`inhibit_rules: [{source_matchers: ['alertname="Storm"'], target_matchers: ['alertname="SQLServerDown"'], equal: [cluster]},` +
-		`{source_matchers: ['alertname="Fire"'], target_matchers: ['hypervigil="act"'], equal: [cluster]}]`)
-	got := texts(s.run(t, nil).Findings)
-	if len(got) != 3 || !has(got[2], `warning alerting: An inhibition rule of Alertmanager mutes alerts of Hypervigil. | http://127.0.0.1:*Storm*Fire*target_matchers*hypervigil=""`) || !has(got[0], "error alerting: Alertmanager does not send the Watchdog to a webhook. | http://127.0.0.1:") ||
-		!has(got[1], "Alertmanager does not send the alerts that start a recovery to a webhook.*hypervigilctl generate alertmanager") {
-		t.Errorf("findings:\n%s", strings.Join(got, "\n"))
-	}
+	virtual.Test(t, func(t *testing.T) {
+		s := start(t, model.Spec{})
+		s.alertmanager.config.Store("route: {receiver: people}\nreceivers: [{name: people}]\n" +
+			`inhibit_rules: [{source_matchers: ['alertname="Storm"'], target_matchers: ['alertname="SQLServerDown"'], equal: [cluster]},` +
+			`{source_matchers: ['alertname="Fire"'], target_matchers: ['hypervigil="act"'], equal: [cluster]}]`)
+		got := texts(s.run(t, nil).Findings)
+		if len(got) != 3 || !has(got[2], `warning alerting: An inhibition rule of Alertmanager mutes alerts of Hypervigil. | http://127.0.0.1:*Storm*Fire*target_matchers*hypervigil=""`) || !has(got[0], "error alerting: Alertmanager does not send the Watchdog to a webhook. | http://127.0.0.1:") ||
+			!has(got[1], "Alertmanager does not send the alerts that start a recovery to a webhook.*hypervigilctl generate alertmanager") {
+			t.Errorf("findings:\n%s", strings.Join(got, "\n"))
+		}
+	})
 }
 
 // TestAnAlertmanagerThatPrometheusDoesNotKnow answers, but has no alerts.
 func TestAnAlertmanagerThatPrometheusDoesNotKnow(t *testing.T) {
-	t.Parallel()
-	s := start(t, model.Spec{})
-	fresh := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/api/v2/status" {
-			s.alertmanager.ServeHTTP(w, r)
-			return
+	virtual.Test(t, func(t *testing.T) {
+		s := start(t, model.Spec{})
+		fresh := virtual.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/api/v2/status" {
+				s.alertmanager.ServeHTTP(w, r)
+				return
+			}
+			_, _ = w.Write([]byte("[]"))
+		}))
+		got := texts(s.run(t, func(c *config.Config) {
+			c.Receiver.Alertmanagers = append(c.Receiver.Alertmanagers, config.Alertmanager{URL: fresh})
+		}).Findings)
+		if len(got) != 1 || !has(got[0], "warning alerting: Prometheus does not send its alerts to every Alertmanager. | "+fresh) {
+			t.Errorf("findings:\n%s", strings.Join(got, "\n"))
 		}
-		_, _ = w.Write([]byte("[]"))
-	}))
-	t.Cleanup(fresh.Close)
-	got := texts(s.run(t, func(c *config.Config) {
-		c.Receiver.Alertmanagers = append(c.Receiver.Alertmanagers, config.Alertmanager{URL: fresh.URL})
-	}).Findings)
-	if len(got) != 1 || !has(got[0], "warning alerting: Prometheus does not send its alerts to every Alertmanager. | "+fresh.URL) {
-		t.Errorf("findings:\n%s", strings.Join(got, "\n"))
-	}
+	})
 }
 
 // TestAlertmanagerHoldsAlertsBack by its default for group_wait, and at certain times.
 func TestAlertmanagerHoldsAlertsBack(t *testing.T) {
-	t.Parallel()
-	s := start(t, model.Spec{})
-	s.alertmanager.config.Store(`route: {receiver: people, routes: [{receiver: hook, matchers: ['hypervigil="act"'], mute_time_intervals: [weekend]}, {receiver: hook}]}
+	virtual.Test(t, func(t *testing.T) {
+		s := start(t, model.Spec{})
+		s.alertmanager.config.Store(`route: {receiver: people, routes: [{receiver: hook, matchers: ['hypervigil="act"'], mute_time_intervals: [weekend]}, {receiver: hook}]}
 receivers: [{name: people}, {name: hook, webhook_configs: [{url: "http://127.0.0.1/webhook"}]}]
 `)
-	r := s.run(t, nil)
-	got := texts(r.Findings)
-	if len(got) != 2 || !has(got[0], "error alerting: Alertmanager sends Hypervigil no alerts at certain times. | http://127.0.0.1:") ||
-		!has(got[1], "warning alerting: Alertmanager holds back the alerts that start a recovery. | http://127.0.0.1:*group_wait: 0s") {
-		t.Errorf("findings:\n%s\n%+v", strings.Join(got, "\n"), r.Findings)
-	}
+		r := s.run(t, nil)
+		got := texts(r.Findings)
+		if len(got) != 2 || !has(got[0], "error alerting: Alertmanager sends Hypervigil no alerts at certain times. | http://127.0.0.1:") ||
+			!has(got[1], "warning alerting: Alertmanager holds back the alerts that start a recovery. | http://127.0.0.1:*group_wait: 0s") {
+			t.Errorf("findings:\n%s\n%+v", strings.Join(got, "\n"), r.Findings)
+		}
+	})
 }
 
 // TestWhatTheClusterDoesItself is explained, and no problem.
 func TestWhatTheClusterDoesItself(t *testing.T) {
-	t.Parallel()
-	spec := model.Default(model.Quick())
-	spec.CheckHeartbeat = true
-	s := start(t, spec)
-	s.Alter(class("HV1", "MSCluster_Cluster", func(list []wsmanserver.Instance) []wsmanserver.Instance {
-		list[0].Properties = append(list[0].Properties, wsmanserver.Property{Name: "MaximumParallelMigrations", Value: 1})
-		return property("AutoBalancerMode", func(any) any { return 2 })(list)
-	}))
-	r := s.run(t, nil)
-	got := slices.DeleteFunc(texts(r.Notes), func(n string) bool { return strings.HasPrefix(n, "info recovery") }) // by Windows
-	if len(r.Findings) > 0 || len(got) != 3 || !has(got[0], "The cluster monitors the heartbeat of the VM*| hv-lab/SQL01, hv-lab/SQL02") ||
-		!has(got[1], "The cluster migrates only one VM at a time. | hv-lab |*MaximumParallelMigrations = 2") ||
-		!has(got[2], "The cluster moves VMs itself to balance the load. | hv-lab |") {
-		t.Errorf("findings = %s\nnotes = %s", strings.Join(texts(r.Findings), "\n"), strings.Join(got, "\n"))
-	}
+	virtual.Test(t, func(t *testing.T) {
+		spec := model.Default(model.Quick())
+		spec.CheckHeartbeat = true
+		s := start(t, spec)
+		s.Alter(class("HV1", "MSCluster_Cluster", func(list []wsmanserver.Instance) []wsmanserver.Instance {
+			list[0].Properties = append(list[0].Properties, wsmanserver.Property{Name: "MaximumParallelMigrations", Value: 1})
+			return property("AutoBalancerMode", func(any) any { return 2 })(list)
+		}))
+		r := s.run(t, nil)
+		got := slices.DeleteFunc(texts(r.Notes), func(n string) bool { return strings.HasPrefix(n, "info recovery") }) // by Windows
+		if len(r.Findings) > 0 || len(got) != 3 || !has(got[0], "The cluster monitors the heartbeat of the VM*| hv-lab/SQL01, hv-lab/SQL02") ||
+			!has(got[1], "The cluster migrates only one VM at a time. | hv-lab |*MaximumParallelMigrations = 2") ||
+			!has(got[2], "The cluster moves VMs itself to balance the load. | hv-lab |") {
+			t.Errorf("findings = %s\nnotes = %s", strings.Join(texts(r.Findings), "\n"), strings.Join(got, "\n"))
+		}
+	})
 }
 
 func TestCertificatesThatEndSoon(t *testing.T) {
-	t.Parallel()
-	r := startAs(t, lab.Options{ValidFor: 20 * 24 * time.Hour}).run(t, nil)
-	got := texts(r.Findings)
-	if len(got) != 2 || r.Failed() || !has(got[0], "warning certificate: The certificate of WinRM ends within 30 days. | hv-lab/HV1, hv-lab/HV2") ||
-		!has(got[1], "warning certificate: The certificate of SQL Server ends within 30 days. | hv-lab/SQL01/MSSQLSERVER,") {
-		t.Errorf("findings:\n%s", strings.Join(got, "\n"))
-	}
+	virtual.Test(t, func(t *testing.T) {
+		r := startAs(t, lab.Options{ValidFor: 20 * 24 * time.Hour}).run(t, nil)
+		got := texts(r.Findings)
+		if len(got) != 2 || r.Failed() || !has(got[0], "warning certificate: The certificate of WinRM ends within 30 days. | hv-lab/HV1, hv-lab/HV2") ||
+			!has(got[1], "warning certificate: The certificate of SQL Server ends within 30 days. | hv-lab/SQL01/MSSQLSERVER,") {
+			t.Errorf("findings:\n%s", strings.Join(got, "\n"))
+		}
+	})
 }
 
 func TestAClusterOfTwoNodes(t *testing.T) {
-	t.Parallel()
-	spec := model.Default(model.Quick())
-	spec.Nodes = spec.Nodes[:2]
-	for n := range spec.VMs {
-		spec.VMs[n].Node = spec.Nodes[n%2]
-	}
-	r := start(t, spec).run(t, nil)
-	got := texts(r.Findings)
-	const want = "warning cluster: The cluster fails the VM over only once in 6 hours. |*'SCVMM SQL02 Resources', 'SQL01', 'SQL03'"
-	if len(got) != 1 || r.Failed() || !has(got[0], want) {
-		t.Errorf("findings:\n%s", strings.Join(got, "\n"))
-	}
+	virtual.Test(t, func(t *testing.T) {
+		spec := model.Default(model.Quick())
+		spec.Nodes = spec.Nodes[:2]
+		for n := range spec.VMs {
+			spec.VMs[n].Node = spec.Nodes[n%2]
+		}
+		r := start(t, spec).run(t, nil)
+		got := texts(r.Findings)
+		const want = "warning cluster: The cluster fails the VM over only once in 6 hours. |*'SCVMM SQL02 Resources', 'SQL01', 'SQL03'"
+		if len(got) != 1 || r.Failed() || !has(got[0], want) {
+			t.Errorf("findings:\n%s", strings.Join(got, "\n"))
+		}
+	})
 }
 
 // has reports whether a text has all parts, in this order.

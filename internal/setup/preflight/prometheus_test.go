@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	lab "github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/setup/generate"
 	"github.com/hypervigil/hypervigil/internal/setup/installation"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 	"github.com/hypervigil/hypervigil/rules"
 )
 
@@ -45,9 +45,7 @@ func newPrometheus(t *testing.T) *prometheus {
 		"mssql_availability", "hyperv", "wsfc", "guest", "service_state", "service_check", "mssql_stopped", "hypervigil_exporter", "hypervigil_receiver",
 	}}
 	p.load(t, generate.RuleOptions{Speed: rules.Standard, Console: "https://hypervigil.corp.example"})
-	server := httptest.NewServer(p)
-	t.Cleanup(server.Close)
-	p.url = server.URL
+	p.url = virtual.Serve(t, p)
 	return p
 }
 
@@ -124,8 +122,6 @@ func (p *prometheus) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestPrometheus(t *testing.T) {
-	t.Parallel()
-	s := start(t, lab.Spec{})
 	tests := map[string]struct {
 		change func(*prometheus)
 		want   []string
@@ -190,53 +186,56 @@ func TestPrometheus(t *testing.T) {
 		},
 	}
 	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			s := s
-			s.prometheus = newPrometheus(t)
+		virtual.Run(t, name, func(t *testing.T) {
+			s := start(t, lab.Spec{})
 			tt.change(s.prometheus)
 			misconfiguration{want: tt.want}.check(t, s)
 		})
 	}
-	s.prometheus = newPrometheus(t)
-	s.prometheus.pools = []string{"hypervigil_exporter", "hypervigil_receiver"} // the exporter lists the targets of the others
-	s.prometheus.down = map[string]string{"hypervigil_exporter": "connection refused", "hypervigil_receiver": "connection refused"}
-	r := s.run(t, nil)
-	if len(r.Findings) > 0 || len(r.Unchecked) != 1 || !strings.Contains(r.Unchecked[0].Reason, "Start hypervigil-exporter and") {
-		t.Errorf("before the first start: findings = %s, not checked = %+v", texts(r.Findings), r.Unchecked)
-	}
-	r = s.run(t, func(c *config.Config) { c.Receiver.Prometheus = nil })
-	if len(r.Findings) > 0 || len(r.Unchecked) != 1 || !strings.Contains(r.Unchecked[0].Reason, "hypervigil.yml has no receiver.prometheus") {
-		t.Errorf("without an address: findings = %s, not checked = %+v", texts(r.Findings), r.Unchecked)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		s := start(t, lab.Spec{})
+		s.prometheus.pools = []string{"hypervigil_exporter", "hypervigil_receiver"} // the exporter lists the targets of the others
+		s.prometheus.down = map[string]string{"hypervigil_exporter": "connection refused", "hypervigil_receiver": "connection refused"}
+		r := s.run(t, nil)
+		if len(r.Findings) > 0 || len(r.Unchecked) != 1 || !strings.Contains(r.Unchecked[0].Reason, "Start hypervigil-exporter and") {
+			t.Errorf("before the first start: findings = %s, not checked = %+v", texts(r.Findings), r.Unchecked)
+		}
+		r = s.run(t, func(c *config.Config) { c.Receiver.Prometheus = nil })
+		if len(r.Findings) > 0 || len(r.Unchecked) != 1 || !strings.Contains(r.Unchecked[0].Reason, "hypervigil.yml has no receiver.prometheus") {
+			t.Errorf("without an address: findings = %s, not checked = %+v", texts(r.Findings), r.Unchecked)
+		}
+	})
 }
 
 // TestPreflightSaysHowToGetLinks: rules that were generated earlier link to loopback, which is no better than no link.
 func TestPreflightSaysHowToGetLinks(t *testing.T) {
-	t.Parallel()
-	s := start(t, lab.Spec{})
-	for _, link := range []string{"", "http://127.0.0.1:9878/{{ $labels.vm }}"} {
-		s.prometheus = newPrometheus(t)
-		s.prometheus.load(t, generate.RuleOptions{Speed: rules.Standard})
-		for _, rule := range s.prometheus.rules {
-			if annotations, _ := rule["annotations"].(map[string]string); annotations != nil {
-				annotations[installation.ConsoleURL] = link
+	virtual.Test(t, func(t *testing.T) {
+		s := start(t, lab.Spec{})
+		for _, link := range []string{"", "http://127.0.0.1:9878/{{ $labels.vm }}"} {
+			s.prometheus = newPrometheus(t)
+			s.prometheus.load(t, generate.RuleOptions{Speed: rules.Standard})
+			for _, rule := range s.prometheus.rules {
+				if annotations, _ := rule["annotations"].(map[string]string); annotations != nil {
+					annotations[installation.ConsoleURL] = link
+				}
+			}
+			r := s.run(t, nil)
+			notes := strings.Join(texts(r.Notes), "\n")
+			if len(r.Findings) > 0 || !strings.Contains(notes, "--web.external-url") || !strings.Contains(notes, "--console-url") {
+				t.Errorf("with the link %q: findings = %s, notes = %s", link, texts(r.Findings), notes)
 			}
 		}
-		r := s.run(t, nil)
-		notes := strings.Join(texts(r.Notes), "\n")
-		if len(r.Findings) > 0 || !strings.Contains(notes, "--web.external-url") || !strings.Contains(notes, "--console-url") {
-			t.Errorf("with the link %q: findings = %s, notes = %s", link, texts(r.Findings), notes)
-		}
-	}
+	})
 }
 
 func TestAShortHistoryIsReported(t *testing.T) {
-	t.Parallel()
-	s := start(t, lab.Spec{})
-	s.prometheus = newPrometheus(t)
-	s.prometheus.reach = "864000"
-	r := s.run(t, func(c *config.Config) { c.Standalone = true })
-	if found := fmt.Sprintf("%+v", r.Findings); !strings.Contains(found, "it holds about 10 days; 30 days need about 12 GiB") {
-		t.Errorf("findings = %s", found)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		s := start(t, lab.Spec{})
+		s.prometheus = newPrometheus(t)
+		s.prometheus.reach = "864000"
+		r := s.run(t, func(c *config.Config) { c.Standalone = true })
+		if found := fmt.Sprintf("%+v", r.Findings); !strings.Contains(found, "it holds about 10 days; 30 days need about 12 GiB") {
+			t.Errorf("findings = %s", found)
+		}
+	})
 }

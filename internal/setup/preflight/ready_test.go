@@ -19,6 +19,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 	"github.com/hypervigil/hypervigil/internal/setup/preflight"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 func readerActs(c *config.Config) {
@@ -27,7 +28,6 @@ func readerActs(c *config.Config) {
 
 // TestReadyMeansThatWindowsAcceptsTheCommand takes one right away, runs the readiness check, and then sends each kind of command.
 func TestReadyMeansThatWindowsAcceptsTheCommand(t *testing.T) {
-	t.Parallel()
 	const guest, operator = "hv-guest", "hv-operator"
 	type named = map[evidence.Fault]string
 	inGuest := func(why string) named { return named{evidence.Service: why, evidence.Hang: why} }
@@ -66,8 +66,7 @@ func TestReadyMeansThatWindowsAcceptsTheCommand(t *testing.T) {
 			evidence.Guest: "Execute Methods", evidence.Network: "Execute Methods",
 		}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, name, func(t *testing.T) {
 			s := start(t, twoNodes())
 			s.Alter(lab.Alteration{Revoked: []lab.Revoked{test.revoked}})
 			cfg, recoveries := s.recoveries(t, test.change)
@@ -149,36 +148,38 @@ func (f fixture) recoveries(t *testing.T, change func(*config.Config)) (*config.
 
 // TestRightsThatWindowsDoesNotReportAreUnknown, and nothing is missing.
 func TestRightsThatWindowsDoesNotReportAreUnknown(t *testing.T) {
-	t.Parallel()
-	s := start(t, twoNodes())
-	s.Alter(lab.Alteration{WMI: func(of lab.Asked, list []wsmanserver.Instance) ([]wsmanserver.Instance, error) {
-		if of.Class == "__systemsecurity" {
-			return nil, lab.AccessDenied
+	virtual.Test(t, func(t *testing.T) {
+		s := start(t, twoNodes())
+		s.Alter(lab.Alteration{WMI: func(of lab.Asked, list []wsmanserver.Instance) ([]wsmanserver.Instance, error) {
+			if of.Class == "__systemsecurity" {
+				return nil, lab.AccessDenied
+			}
+			return list, nil
+		}})
+		_, recoveries := s.recoveries(t, nil)
+		for _, r := range recoveries {
+			if len(r.Missing) > 0 || !strings.HasPrefix(r.Unproven, "it is unknown whether the ") {
+				t.Errorf("%+v, want an unknown right", r)
+			}
 		}
-		return list, nil
-	}})
-	_, recoveries := s.recoveries(t, nil)
-	for _, r := range recoveries {
-		if len(r.Missing) > 0 || !strings.HasPrefix(r.Unproven, "it is unknown whether the ") {
-			t.Errorf("%+v, want an unknown right", r)
+		if len(recoveries) == 0 {
+			t.Error("no recoveries")
 		}
-	}
-	if len(recoveries) == 0 {
-		t.Error("no recoveries")
-	}
+	})
 }
 
 // TestObservingWithTheReaderAlone is no problem. A note says what actions would need.
 func TestObservingWithTheReaderAlone(t *testing.T) {
-	t.Parallel()
-	r := start(t, twoNodes()).run(t, func(c *config.Config) {
-		readerActs(c)
-		c.Clusters[0].Mode = config.Observe
+	virtual.Test(t, func(t *testing.T) {
+		r := start(t, twoNodes()).run(t, func(c *config.Config) {
+			readerActs(c)
+			c.Clusters[0].Mode = config.Observe
+		})
+		needed := func(f preflight.Finding) bool {
+			return strings.HasPrefix(f.Fix.String(), "Before you allow them") && strings.Contains(f.Locations[0].Detail, "may not")
+		}
+		if r.Failed() || !slices.ContainsFunc(r.Notes, needed) {
+			t.Errorf("findings = %s\nnotes = %s", texts(r.Findings), texts(r.Notes))
+		}
 	})
-	needed := func(f preflight.Finding) bool {
-		return strings.HasPrefix(f.Fix.String(), "Before you allow them") && strings.Contains(f.Locations[0].Detail, "may not")
-	}
-	if r.Failed() || !slices.ContainsFunc(r.Notes, needed) {
-		t.Errorf("findings = %s\nnotes = %s", texts(r.Findings), texts(r.Notes))
-	}
 }

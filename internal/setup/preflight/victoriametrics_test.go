@@ -4,11 +4,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
 	lab "github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // victoriaMetrics answers as version 1.79.5 does with -vmalert.proxyURL. Its rules have keep_firing_for, as those of later versions do.
@@ -57,8 +57,6 @@ func (v *victoriaMetrics) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestVictoriaMetrics(t *testing.T) {
-	t.Parallel()
-	s := start(t, lab.Spec{})
 	late := []string{"warning prometheus: VictoriaMetrics evaluates the rules on old data. | http://127.0.0.1:*" +
 		"-search.latencyOffset=1s, and vmalert with -rule.evalDelay=1s -remoteWrite.flushInterval=1s"}
 	for name, tt := range map[string]struct {
@@ -77,14 +75,11 @@ func TestVictoriaMetrics(t *testing.T) {
 			[]string{"error prometheus: Prometheus gets no answer from Hypervigil. | scrape job hyperv |"},
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			v := &victoriaMetrics{prometheus: newPrometheus(t), offset: 1.0007, age: 12}
+		virtual.Run(t, name, func(t *testing.T) {
+			s := start(t, lab.Spec{})
+			v := &victoriaMetrics{prometheus: s.prometheus, offset: 1.0007, age: 12}
 			tt.change(v)
-			server := httptest.NewServer(v)
-			t.Cleanup(server.Close)
-			v.url = server.URL
-			s := s
-			s.prometheus = v.prometheus
+			v.url = virtual.Serve(t, v)
 			misconfiguration{want: tt.want}.check(t, s)
 		})
 	}
