@@ -25,6 +25,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/lab/sqlengine"
 	"github.com/hypervigil/hypervigil/internal/setup/checkup"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 	"github.com/hypervigil/hypervigil/rules"
 )
 
@@ -32,19 +33,21 @@ import (
 // hour, and all rules are evaluated every 15 minutes. No condition of an alert may be true, not even for a moment. The day has two more
 // hours, because some alerts look back for a whole day. Then a fault shows that these alerts can fire here.
 func TestAHealthySiteForADay(t *testing.T) {
-	if testing.Short() || underRace {
+	if testing.Short() {
 		t.Skip("it takes long")
 	}
-	t.Parallel()
-	healthyDay(t, mixed(), func(b sqlengine.Backup) bool { return b.Snapshot })
+	virtual.Test(t, func(t *testing.T) {
+		healthyDay(t, mixed(), func(b sqlengine.Backup) bool { return b.Snapshot })
+	})
 }
 
 func TestGroupsOfEveryShapeForADay(t *testing.T) {
-	if testing.Short() || underRace {
+	if testing.Short() {
 		t.Skip("it takes long")
 	}
-	t.Parallel()
-	healthyDay(t, cluster(1, 0).WithGroupShapes(), func(b sqlengine.Backup) bool { return b.CopyOnly })
+	virtual.Test(t, func(t *testing.T) {
+		healthyDay(t, cluster(1, 0).WithGroupShapes(), func(b sqlengine.Backup) bool { return b.CopyOnly })
+	})
 }
 
 // healthyDay plays the day. At its end, some backups are lost.
@@ -67,16 +70,9 @@ func healthyDay(t *testing.T, spec model.Spec, lost func(sqlengine.Backup) bool)
 	h := newHistory(t)
 	scrape := func(at time.Time) {
 		l.With(func(m *model.Model) { m.Advance(at) })
-		var samples []exporter.Sample
-		for range 5 { // the exporter's timeouts are in real time, and one failure on a busy machine would last for the whole hour
-			if samples, err = once(t, targets); err != nil {
-				t.Fatal(err)
-			}
-			n := slices.IndexFunc(samples, func(s exporter.Sample) bool { return s.Name == "probe_failure_reason" && s.Value == 1 })
-			if n < 0 {
-				break
-			}
-			t.Logf("a probe failed: %v", samples[n].Labels)
+		samples, err := once(t, targets)
+		if err != nil {
+			t.Fatal(err)
 		}
 		all := promql.Vector{}
 		for _, s := range samples {

@@ -11,6 +11,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/setup/checkup"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // reports expects some findings and unread places, and a page that names no cluster.
@@ -36,46 +37,50 @@ func inject(t *testing.T, l *lab.Lab, request model.Request) {
 }
 
 func TestAStandaloneHost(t *testing.T) {
-	t.Parallel()
-	spec := cluster(2, 5) // HV1 has SQL01, SQL03 and SQL05
-	spec.VMs[0].Startup = model.StartNever
-	spec.VMs[2].AfterCrash = model.RecoverRevert
-	spec.VMs[4].ReplicaOn = "HV2"
-	l, o := start(t, spec.On(config.LayerHost))
-	inject(t, l, model.Request{Fault: model.HostVolumeLow, Node: "HV1"})
-	inject(t, l, model.Request{Fault: model.VMOff, VM: "SQL05"})
-	r := reports(t, o, `soon HyperVHostVolumeAlmostFull: HV1: D:\ (3 GB free)`, "soon RevertsToCheckpoint: SQL03",
-		"soon NoStartWithHost: SQL01", "discovery: SQL05")
-	if r.RunsOn != config.LayerHost || !strings.Contains(fmt.Sprint(r.Unread), "only if that replica") {
-		t.Errorf("layer %s, not checked %v, want host and a warning of the replica", r.RunsOn, r.Unread)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		spec := cluster(2, 5) // HV1 has SQL01, SQL03 and SQL05
+		spec.VMs[0].Startup = model.StartNever
+		spec.VMs[2].AfterCrash = model.RecoverRevert
+		spec.VMs[4].ReplicaOn = "HV2"
+		l, o := start(t, spec.On(config.LayerHost))
+		inject(t, l, model.Request{Fault: model.HostVolumeLow, Node: "HV1"})
+		inject(t, l, model.Request{Fault: model.VMOff, VM: "SQL05"})
+		r := reports(t, o, `soon HyperVHostVolumeAlmostFull: HV1: D:\ (3 GB free)`, "soon RevertsToCheckpoint: SQL03",
+			"soon NoStartWithHost: SQL01", "discovery: SQL05")
+		if r.RunsOn != config.LayerHost || !strings.Contains(fmt.Sprint(r.Unread), "only if that replica") {
+			t.Errorf("layer %s, not checked %v, want host and a warning of the replica", r.RunsOn, r.Unread)
+		}
+	})
 }
 
 func TestAHostWithAFullVolume(t *testing.T) {
-	t.Parallel()
-	l, o := start(t, cluster(1, 1).On(config.LayerHost))
-	inject(t, l, model.Request{Fault: model.HostVolumeFull, Node: "HV1"})
-	reports(t, o, "now SQLServerVMPaused: SQL01", `now HyperVHostVolumeFull: HV1: D:\ (0.146 GB free)`)
+	virtual.Test(t, func(t *testing.T) {
+		l, o := start(t, cluster(1, 1).On(config.LayerHost))
+		inject(t, l, model.Request{Fault: model.HostVolumeFull, Node: "HV1"})
+		reports(t, o, "now SQLServerVMPaused: SQL01", `now HyperVHostVolumeFull: HV1: D:\ (0.146 GB free)`)
+	})
 }
 
 func TestACrashWithoutACluster(t *testing.T) {
-	t.Parallel()
 	for _, layer := range []config.Layer{config.LayerWindows, config.LayerHost} {
-		l, o := start(t, cluster(1, 1).On(layer))
-		inject(t, l, model.Request{Fault: model.ServiceCrash, VM: "SQL01"})
-		reports(t, o, "now SQLServerDown: SQL01")
+		virtual.Run(t, string(layer), func(t *testing.T) {
+			l, o := start(t, cluster(1, 1).On(layer))
+			inject(t, l, model.Request{Fault: model.ServiceCrash, VM: "SQL01"})
+			reports(t, o, "now SQLServerDown: SQL01")
+		})
 	}
 }
 
 func TestAPhysicalMachineIsNoGuest(t *testing.T) {
-	t.Parallel()
-	_, o := start(t, cluster(1, 1).On(config.LayerWindows))
-	var page strings.Builder
-	err := run(t, o).HTML(&page, nil)
-	if err != nil || !strings.Contains(page.String(), "sc.exe failure") {
-		t.Errorf("the page has no advice to run on the machine: %v", err)
-	}
-	if found := regexp.MustCompile(`.*\bguests?\b.*`).FindAllString(page.String(), -1); found != nil {
-		t.Errorf("the page has %q", found)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		_, o := start(t, cluster(1, 1).On(config.LayerWindows))
+		var page strings.Builder
+		err := run(t, o).HTML(&page, nil)
+		if err != nil || !strings.Contains(page.String(), "sc.exe failure") {
+			t.Errorf("the page has no advice to run on the machine: %v", err)
+		}
+		if found := regexp.MustCompile(`.*\bguests?\b.*`).FindAllString(page.String(), -1); found != nil {
+			t.Errorf("the page has %q", found)
+		}
+	})
 }
