@@ -11,14 +11,12 @@ import (
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/test/support/adtest"
+	"github.com/hypervigil/hypervigil/internal/test/support/quiet"
 )
 
 // TestCheckupOnWindows is TestCheckupWithoutAnyFile with the Windows program. It logs in through SSPI, and encrypts WinRM over HTTP
 // with it. The race detector would not see into that program, and only slow the lab down.
 func TestCheckupOnWindows(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it installs Wine's Windows first")
-	}
 	if !adtest.Apart(t) { // Wine asks Linux for names
 		return
 	}
@@ -45,17 +43,19 @@ func TestCheckupOnWindows(t *testing.T) {
 	}
 	wine.kerberosAsOnWindows(t)
 
-	const promised = 5 * time.Second
-	took := time.Hour
-	for try := 0; try < 3 && took > promised; try++ { // other programs may use the machine
+	out, err = checkup(realm.Cache())
+	t.Log(out)
+	if err != nil || !healthy(out) {
+		t.Errorf("a healthy cluster: %v", err)
+	}
+	t.Run("in time", func(t *testing.T) {
+		quiet.Need(t)
 		began := time.Now()
-		out, err = checkup(realm.Cache())
-		took = time.Since(began).Round(100 * time.Millisecond)
-	}
-	t.Logf("everything after %s:\n%s", took, out)
-	if err != nil || !healthy(out) || took > promised {
-		t.Errorf("a healthy cluster: %v after %s", err, took)
-	}
+		_, err := checkup(realm.Cache())
+		if took := time.Since(began); err != nil || took > 5*time.Second {
+			t.Errorf("everything after %s, %v; want it within 5 s", took, err)
+		}
+	})
 	if !says(out, "logs in with NTLM. where: SQL01 (MSSQLSvc/sql01.lab.example:1433) why:") {
 		t.Error("the login with NTLM is not reported for SQL01 alone")
 	}

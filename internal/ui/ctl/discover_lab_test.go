@@ -21,6 +21,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/platform/display"
 	"github.com/hypervigil/hypervigil/internal/setup/installation"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 
@@ -32,6 +33,7 @@ func serve(t *testing.T, flags ...string) map[string]string {
 	}
 	app := kingpin.New("hypervigil-lab", "")
 	command := lab.Flags(app.Command("serve", ""))
+	command.Memory = virtual.Network()
 	if _, err := app.Parse(append([]string{"serve", "--delays=instant", "--dir", t.TempDir()}, flags...)); err != nil {
 		t.Fatal(err)
 	}
@@ -72,51 +74,52 @@ func run(t *testing.T, args ...string) string {
 
 // TestDiscoverAClusterAsInstalled goes from a node's address to SQL Servers that can be logged in to, as an administrator does.
 func TestDiscoverAClusterAsInstalled(t *testing.T) {
-	t.Parallel()
-	vars := serve(t, "--as-installed")
-	file := filepath.Join(t.TempDir(), "hypervigil.yml")
-	if out := run(t, "discover", "--node", vars["NODE"], "--credentials", vars["CREDENTIALS"], "--out", file); out != file+"\n" {
-		t.Errorf("discover --out prints %q, want the path", out)
-	}
-	run(t, "config", "check", file)
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, err := config.Load(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	all := clients.New(c, log.NewNopLogger())
-	defer all.Close()
-	got, want := map[string][]string{}, map[string][]string{}
-	for _, vm := range model.Default(model.Quick()).VMs {
-		if len(vm.Instances) > 0 {
-			want[vm.Name] = vm.Instances
+	virtual.Test(t, func(t *testing.T) {
+		vars := serve(t, "--as-installed")
+		file := filepath.Join(t.TempDir(), "hypervigil.yml")
+		if out := run(t, "discover", "--node", vars["NODE"], "--credentials", vars["CREDENTIALS"], "--out", file); out != file+"\n" {
+			t.Errorf("discover --out prints %q, want the path", out)
 		}
-	}
-	for _, vm := range c.Clusters[0].VirtualMachines {
-		for _, s := range vm.SQLServers {
-			got[vm.Name] = append(got[vm.Name], s.Instance)
-			p, err := all.SQL(c.Clusters[0], s)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if a := p.Availability(t.Context()); !a.Up {
-				t.Errorf("%s/%s at %s: %s, %v", vm.Name, s.Instance, s.Address, a.Reason, a.Err)
-			}
-			if err := p.Close(); err != nil {
-				t.Error(err)
+		run(t, "config", "check", file)
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, err := config.Load(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all := clients.New(c, log.NewNopLogger())
+		defer all.Close()
+		got, want := map[string][]string{}, map[string][]string{}
+		for _, vm := range model.Default(model.Quick()).VMs {
+			if len(vm.Instances) > 0 {
+				want[vm.Name] = vm.Instances
 			}
 		}
-	}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("SQL Servers (-want +got):\n%s\n%s", diff, text)
-	}
-	if out := run(t, "discover", "--update", file); out != "nothing has changed\n" {
-		t.Errorf("right afterwards: %s", out)
-	}
-	updateClusterFile(t, file, string(text))
+		for _, vm := range c.Clusters[0].VirtualMachines {
+			for _, s := range vm.SQLServers {
+				got[vm.Name] = append(got[vm.Name], s.Instance)
+				p, err := all.SQL(c.Clusters[0], s)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if a := p.Availability(t.Context()); !a.Up {
+					t.Errorf("%s/%s at %s: %s, %v", vm.Name, s.Instance, s.Address, a.Reason, a.Err)
+				}
+				if err := p.Close(); err != nil {
+					t.Error(err)
+				}
+			}
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("SQL Servers (-want +got):\n%s\n%s", diff, text)
+		}
+		if out := run(t, "discover", "--update", file); out != "nothing has changed\n" {
+			t.Errorf("right afterwards: %s", out)
+		}
+		updateClusterFile(t, file, string(text))
+	})
 }
 
 // updateClusterFile moves the cluster into a file of its own, forgets a VM, and has it added there again.
@@ -155,23 +158,24 @@ func updateClusterFile(t *testing.T, file, text string) {
 
 // TestDiscoverGuestClusters: an instance that moves between VMs is in the file once, and no policy may act on it.
 func TestDiscoverGuestClusters(t *testing.T) {
-	t.Parallel()
-	vars := serve(t, "--as-installed", "--guest-cluster")
-	text := run(t, "discover", "--node", vars["NODE"], "--credentials", vars["CREDENTIALS"])
-	c, err := config.Parse("hypervigil.yml", []byte(text))
-	if err != nil {
-		t.Fatal(err)
-	}
-	count := map[string]int{}
-	for _, vm := range c.Clusters[0].VirtualMachines {
-		if mode := c.Policy(vm).Mode; mode != config.Observe || vm.Policy != "observed" {
-			t.Errorf("%s has the policy %s, mode %s", vm.Name, vm.Policy, mode)
+	virtual.Test(t, func(t *testing.T) {
+		vars := serve(t, "--as-installed", "--guest-cluster")
+		text := run(t, "discover", "--node", vars["NODE"], "--credentials", vars["CREDENTIALS"])
+		c, err := config.Parse("hypervigil.yml", []byte(text))
+		if err != nil {
+			t.Fatal(err)
 		}
-		for _, s := range vm.SQLServers {
-			count[s.Instance]++
+		count := map[string]int{}
+		for _, vm := range c.Clusters[0].VirtualMachines {
+			if mode := c.Policy(vm).Mode; mode != config.Observe || vm.Policy != "observed" {
+				t.Errorf("%s has the policy %s, mode %s", vm.Name, vm.Policy, mode)
+			}
+			for _, s := range vm.SQLServers {
+				count[s.Instance]++
+			}
 		}
-	}
-	if diff := cmp.Diff(map[string]int{"MSSQLSERVER": 4, "REPORTING": 1}, count); diff != "" {
-		t.Errorf("instances (-want +got):\n%s\n%s", diff, text)
-	}
+		if diff := cmp.Diff(map[string]int{"MSSQLSERVER": 4, "REPORTING": 1}, count); diff != "" {
+			t.Errorf("instances (-want +got):\n%s\n%s", diff, text)
+		}
+	})
 }

@@ -23,17 +23,22 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 	receiving "github.com/hypervigil/hypervigil/receiver"
 )
 
 // TestAWrongDomainPasswordLocksNoAccount: many domains lock an account after five wrong passwords. Exporter, receiver and preflight, started
 // together with a wrong one, send it four times at most.
-func TestAWrongDomainPasswordLocksNoAccount(t *testing.T) { sendWrongPassword(t, 0) }
+func TestAWrongDomainPasswordLocksNoAccount(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) { sendWrongPassword(t, 0) })
+}
 
 // TestASlowDomainLocksNoAccount is the same with a domain controller that needs three seconds to reject a password. Some programs may end
 // before the answer.
-func TestASlowDomainLocksNoAccount(t *testing.T) { sendWrongPassword(t, 3*time.Second) }
+func TestASlowDomainLocksNoAccount(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) { sendWrongPassword(t, 3*time.Second) })
+}
 
 // sendWrongPassword runs the three programs with a wrong password, which the domain rejects after the delay.
 func sendWrongPassword(t *testing.T, delay time.Duration) {
@@ -42,11 +47,12 @@ func sendWrongPassword(t *testing.T, delay time.Duration) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the lab's dead machines need Linux")
 	}
-	l, err := lab.Start(lab.Options{Dir: t.TempDir(), Logger: log.NewNopLogger(), Scheme: config.NTLM})
+	l, err := lab.Start(lab.Options{Dir: t.TempDir(), Logger: log.NewNopLogger(), Memory: virtual.Network(), Scheme: config.NTLM})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
+	defer time.Sleep(delay + time.Second) // the clock would stand still while Close waits for a rejection
 	var tries atomic.Int64
 	l.Alter(lab.Alteration{Rejected: func(string, string) {
 		tries.Add(1)
