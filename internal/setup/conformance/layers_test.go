@@ -16,13 +16,13 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/setup/drill"
 	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // clusterWords finds a line that somebody without a cluster should not have to read.
 var clusterWords = regexp.MustCompile(`(?i).*(cluster|\bnodes?\b|\broles?\b|quorum|failover).*`)
 
 func TestConformanceWithoutACluster(t *testing.T) {
-	t.Parallel()
 	ostest.NeedDeadPorts(t)
 	for name, tt := range map[string]struct {
 		spec model.Spec
@@ -32,8 +32,7 @@ func TestConformanceWithoutACluster(t *testing.T) {
 		"hosts":                      {model.Branch(model.Quick()), "Answer: same ID=true, same BIOS ID=true."},
 		"a replica with its own IDs": {model.Branch(model.Quick()).With(model.ReplicaWithOwnIDs), "Answer: same ID=false, same BIOS ID=false."},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, name, func(t *testing.T) {
 			l, c := startLab(t, lab.Options{Spec: tt.spec, Scheme: config.NTLM})
 			vm := tt.spec.Cluster + "/" + tt.spec.VMs[0].Name
 			s := open(t, c, Options{ChangeVM: vm, Confirm: vm})
@@ -78,41 +77,43 @@ func promised(t *testing.T) (names []string) {
 }
 
 func TestConformanceOfAllLayersInOneEntry(t *testing.T) {
-	t.Parallel()
 	ostest.NeedDeadPorts(t)
-	spec := model.Default(model.Quick())
-	spec.VMs[0].RunsOn = config.LayerWindows
-	spec.VMs[1].RunsOn = config.LayerHost
-	_, c := startLab(t, lab.Options{Spec: spec})
-	r := open(t, c, Options{ChangeVM: "hv-lab/SQL02", Confirm: "hv-lab/SQL02"}).Run(t.Context(), ignore)
-	for name, want := range map[string]Result{"uuid_order": Holds, "reads_before_command": Holds, "end_process": Holds, "live_migration": Unseen} {
-		if got := results(r, name); !slices.Equal(got, []Result{want}) {
-			t.Errorf("%s: %v, want %s", name, got, want)
+	virtual.Test(t, func(t *testing.T) {
+		spec := model.Default(model.Quick())
+		spec.VMs[0].RunsOn = config.LayerWindows
+		spec.VMs[1].RunsOn = config.LayerHost
+		_, c := startLab(t, lab.Options{Spec: spec})
+		r := open(t, c, Options{ChangeVM: "hv-lab/SQL02", Confirm: "hv-lab/SQL02"}).Run(t.Context(), ignore)
+		for name, want := range map[string]Result{"uuid_order": Holds, "reads_before_command": Holds, "end_process": Holds, "live_migration": Unseen} {
+			if got := results(r, name); !slices.Equal(got, []Result{want}) {
+				t.Errorf("%s: %v, want %s", name, got, want)
+			}
 		}
-	}
+	})
 }
 
 func TestNoCommandToAMachineThatIsNotAsListed(t *testing.T) {
-	t.Parallel()
-	for _, tt := range []struct {
-		layer           config.Layer
-		addressOf, want string
-	}{
-		{config.LayerHost, "SQL01", "correct runs_on"},
-		{config.LayerWindows, "SQL04", "SQL01"},
-	} {
-		l, c := startLab(t, lab.Options{})
-		vm := c.Clusters[0].VirtualMachine("SQL01")
-		vm.RunsOn = tt.layer
-		vm.Guest.Address = c.Clusters[0].VirtualMachine(tt.addressOf).Guest.Address
-		s := open(t, c, Options{ChangeVM: "hv-lab/SQL01", Confirm: "hv-lab/SQL01"})
-		if f := s.change(t.Context(), Assertion{Change: endProcess}); f.Err == nil || !strings.Contains(f.Err.Error(), tt.want) {
-			t.Errorf("%s: %+v, want an error with %q", tt.layer, f, tt.want)
+	virtual.Test(t, func(t *testing.T) {
+		for _, tt := range []struct {
+			layer           config.Layer
+			addressOf, want string
+		}{
+			{config.LayerHost, "SQL01", "correct runs_on"},
+			{config.LayerWindows, "SQL04", "SQL01"},
+		} {
+			l, c := startLab(t, lab.Options{})
+			vm := c.Clusters[0].VirtualMachine("SQL01")
+			vm.RunsOn = tt.layer
+			vm.Guest.Address = c.Clusters[0].VirtualMachine(tt.addressOf).Guest.Address
+			s := open(t, c, Options{ChangeVM: "hv-lab/SQL01", Confirm: "hv-lab/SQL01"})
+			if f := s.change(t.Context(), Assertion{Change: endProcess}); f.Err == nil || !strings.Contains(f.Err.Error(), tt.want) {
+				t.Errorf("%s: %+v, want an error with %q", tt.layer, f, tt.want)
+			}
+			if sent := l.Counters().VMs[tt.addressOf].Commands; len(sent) > 0 {
+				t.Errorf("%s: commands %v, want none", tt.layer, sent)
+			}
 		}
-		if sent := l.Counters().VMs[tt.addressOf].Commands; len(sent) > 0 {
-			t.Errorf("%s: commands %v, want none", tt.layer, sent)
-		}
-	}
+	})
 }
 
 // fillTexts writes a name into every text of a value, also into fields that are added later.

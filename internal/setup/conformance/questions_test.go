@@ -11,6 +11,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/lab/wsmanserver"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 func TestEachQuestionHasAnAssertion(t *testing.T) {
@@ -49,29 +50,29 @@ func answerOf(t *testing.T, c *Clusters, name string) string {
 }
 
 func TestBothAnswersAboutProcessors(t *testing.T) {
-	t.Parallel()
-	for _, tt := range []struct {
-		quirks     []model.Quirk
-		dead, load string
-	}{
-		{nil, "Answer: they are idle.", "Answer: of the VM's."},
-		{[]model.Quirk{model.DeadGuestSpins, model.LoadOfHost}, "without a heartbeat are busy.", "Answer: of the host's."},
-	} {
-		l, c := startLab(t, lab.Options{Spec: model.Default(model.Quick()).With(tt.quirks...)})
-		s := open(t, c, Options{})
-		if _, err := l.Inject(model.Request{Fault: model.GuestCrash, VM: "SQL01"}); err != nil {
-			t.Fatal(err)
-		}
-		for name, want := range map[string]string{"blue_screen_idle": tt.dead, "processor_load": tt.load} {
-			if got := answerOf(t, s, name); !strings.HasSuffix(got, want) {
-				t.Errorf("%v: %s, want %q", tt.quirks, got, want)
+	virtual.Test(t, func(t *testing.T) {
+		for _, tt := range []struct {
+			quirks     []model.Quirk
+			dead, load string
+		}{
+			{nil, "Answer: they are idle.", "Answer: of the VM's."},
+			{[]model.Quirk{model.DeadGuestSpins, model.LoadOfHost}, "without a heartbeat are busy.", "Answer: of the host's."},
+		} {
+			l, c := startLab(t, lab.Options{Spec: model.Default(model.Quick()).With(tt.quirks...)})
+			s := open(t, c, Options{})
+			if _, err := l.Inject(model.Request{Fault: model.GuestCrash, VM: "SQL01"}); err != nil {
+				t.Fatal(err)
+			}
+			for name, want := range map[string]string{"blue_screen_idle": tt.dead, "processor_load": tt.load} {
+				if got := answerOf(t, s, name); !strings.HasSuffix(got, want) {
+					t.Errorf("%v: %s, want %q", tt.quirks, got, want)
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestAnswersAboutALiveMigration(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("moves a VM")
 	}
@@ -83,10 +84,9 @@ func TestAnswersAboutALiveMigration(t *testing.T) {
 		model.ParametersIgnored: {2 * time.Minute, "Answer: the VM was saved"},
 		model.ParametersStall:   {15 * time.Second, "Answer: the role stayed pending"},
 	} {
-		t.Run(string(quirk), func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, string(quirk), func(t *testing.T) {
 			l, c := startLab(t, lab.Options{Spec: model.Default(model.Quick()).With(quirk)})
-			l.With(func(m *model.Model) { m.Spec.Profile.Failover = 5 * time.Second }) // so that a busy machine sees the saved VM
+			l.With(func(m *model.Model) { m.Spec.Profile.Failover = 5 * time.Second }) // so that a reading sees the saved VM
 			s := open(t, c, Options{ChangeVM: "hv-lab/SQL01", Confirm: "hv-lab/SQL01", Timeout: tt.timeout})
 			if got := answerOf(t, s, "live_migration"); !strings.Contains(got, tt.want) {
 				t.Errorf("%s, want %q", got, tt.want)
@@ -98,24 +98,25 @@ func TestAnswersAboutALiveMigration(t *testing.T) {
 
 // TestFinalCheckOfASlowWindows reads what the command acts on last, as the receiver does.
 func TestFinalCheckOfASlowWindows(t *testing.T) {
-	t.Parallel()
-	l, c := startLab(t, lab.Options{})
-	s := open(t, c, Options{})
-	at, err := s.locate(t.Context(), s.guests[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Alter(lab.Alteration{WMI: func(a lab.Asked, rows []wsmanserver.Instance) ([]wsmanserver.Instance, error) {
-		if time.Sleep(600 * time.Millisecond); a.Class == "mscluster_resourcegroup" {
-			time.Sleep(time.Second)
+	virtual.Test(t, func(t *testing.T) {
+		l, c := startLab(t, lab.Options{})
+		s := open(t, c, Options{})
+		at, err := s.locate(t.Context(), s.guests[0])
+		if err != nil {
+			t.Fatal(err)
 		}
-		return rows, nil
-	}})
-	snap, err := finalCheck{location: at}.read(t.Context(), remedy.Command{Method: remedy.ResetSystem})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if view := snap.Views["HV1"]; !snap.Host.At.After(view.At.Add(time.Second)) {
-		t.Errorf("the VM was read at %s, and the role at %s; want the VM read again after the slow role", snap.Host.At, view.At)
-	}
+		l.Alter(lab.Alteration{WMI: func(a lab.Asked, rows []wsmanserver.Instance) ([]wsmanserver.Instance, error) {
+			if time.Sleep(600 * time.Millisecond); a.Class == "mscluster_resourcegroup" {
+				time.Sleep(time.Second)
+			}
+			return rows, nil
+		}})
+		snap, err := finalCheck{location: at}.read(t.Context(), remedy.Command{Method: remedy.ResetSystem})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if view := snap.Views["HV1"]; !snap.Host.At.After(view.At.Add(time.Second)) {
+			t.Errorf("the VM was read at %s, and the role at %s; want the VM read again after the slow role", snap.Host.At, view.At)
+		}
+	})
 }

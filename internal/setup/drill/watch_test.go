@@ -276,7 +276,7 @@ func TestWhatHasNoEndIsSaid(t *testing.T) {
 		why := errors.New("someone pulled the plug")
 		ctx, cancel := context.WithCancelCause(t.Context())
 		defer cancel(nil)
-		time.AfterFunc(10*time.Second, func() { cancel(why) })
+		defer time.AfterFunc(time.Minute, func() { cancel(why) }).Stop() // only if the test hangs
 		// The plug is pulled once the command was shown, however long that takes.
 		shown := writer(func(p []byte) {
 			if bytes.Contains(p, []byte("StartService")) {
@@ -335,7 +335,7 @@ func TestAnAlertForAnOperatorIsNoSilence(t *testing.T) {
 func TestASilentTrialSaysWhereItStands(t *testing.T) {
 	t.Parallel()
 	steps := crash()[:3]
-	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	reported := false
 	_, _ = (&drill.Trialling{

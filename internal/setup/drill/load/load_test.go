@@ -19,9 +19,10 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/lab/sqlengine"
 	"github.com/hypervigil/hypervigil/internal/lab/tdsserver"
+	"github.com/hypervigil/hypervigil/internal/lab/wire"
 	"github.com/hypervigil/hypervigil/internal/setup/drill/load"
 	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
-	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -29,7 +30,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // startLab returns a lab and a prober of its first SQL Server.
 func startLab(t *testing.T) (*lab.Lab, *sqlserver.Prober) {
 	t.Helper()
-	l, err := lab.Start(lab.Options{Dir: t.TempDir(), Logger: log.NewNopLogger()})
+	l, err := lab.Start(lab.Options{Dir: t.TempDir(), Logger: log.NewNopLogger(), Memory: virtual.Network()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -168,118 +169,122 @@ func do(t *testing.T, p *sqlserver.Prober, texts ...string) {
 
 // TestAcknowledgedCommitsSurviveACrash crashes the service under short transactions, and brings it back.
 func TestAcknowledgedCommitsSurviveACrash(t *testing.T) {
-	t.Parallel()
 	ostest.NeedDeadPorts(t)
-	l, p := startLab(t)
-	c := client(t, load.Options{Prober: p, Rows: 7, Every: time.Millisecond, KnockEvery: 20 * time.Millisecond})
-	stop := start(t, c)
-	acknowledged := func() int { return c.Tally().Acknowledged }
-	until(t, "twenty commits", func() bool { return acknowledged() >= 20 })
-	fault := inject(t, l, model.ServiceCrash)
-	before := acknowledged()
-	until(t, "a transaction that fails", func() bool { r := c.Tally(); return r.Failed > 0 && r.Errors["tcp_refused"] > 0 })
-	if !l.Heal(fault) {
-		t.Fatal("nobody started the service")
-	}
-	until(t, "commits after the crash", func() bool { return acknowledged() >= before+20 })
-	stop()
-	r := verify(t, c)
-	if r.Acknowledged < before+20 || r.Lost != 0 || r.Ghosts != 0 || r.Torn != 0 || r.Failed == 0 {
-		t.Errorf("after a crash: %+v", r)
-	}
-	// The quick profile's start takes 2 s.
-	if r.LongestGap < 2*time.Second || r.LongestGap > 15*time.Second || r.GapTo.Sub(r.GapFrom) != r.LongestGap {
-		t.Errorf("the longest gap is %v, from %v to %v; want the 2 s of the service's start and a little", r.LongestGap, r.GapFrom, r.GapTo)
-	}
-	if r.TCPLost < 2*time.Second || r.TCPLost > r.LongestGap+time.Second {
-		t.Errorf("the port was lost for %v, want 2 s and a little", r.TCPLost)
-	}
-	if err := c.Remove(t.Context()); err != nil {
-		t.Error(err)
-	}
-	if left := tables(t, p); left != nil {
-		t.Errorf("left behind: %v", left)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		l, p := startLab(t)
+		c := client(t, load.Options{Prober: p, Rows: 7, Every: time.Millisecond, KnockEvery: 20 * time.Millisecond})
+		stop := start(t, c)
+		acknowledged := func() int { return c.Tally().Acknowledged }
+		until(t, "twenty commits", func() bool { return acknowledged() >= 20 })
+		fault := inject(t, l, model.ServiceCrash)
+		before := acknowledged()
+		until(t, "a transaction that fails", func() bool { r := c.Tally(); return r.Failed > 0 && r.Errors["tcp_refused"] > 0 })
+		if !l.Heal(fault) {
+			t.Fatal("nobody started the service")
+		}
+		until(t, "commits after the crash", func() bool { return acknowledged() >= before+20 })
+		stop()
+		r := verify(t, c)
+		if r.Acknowledged < before+20 || r.Lost != 0 || r.Ghosts != 0 || r.Torn != 0 || r.Failed == 0 {
+			t.Errorf("after a crash: %+v", r)
+		}
+		// The quick profile's start takes 2 s.
+		if r.LongestGap < 2*time.Second || r.LongestGap > 15*time.Second || r.GapTo.Sub(r.GapFrom) != r.LongestGap {
+			t.Errorf("the longest gap is %v, from %v to %v; want the 2 s of the service's start and a little", r.LongestGap, r.GapFrom, r.GapTo)
+		}
+		if r.TCPLost < 2*time.Second || r.TCPLost > r.LongestGap+time.Second {
+			t.Errorf("the port was lost for %v, want 2 s and a little", r.TCPLost)
+		}
+		if err := c.Remove(t.Context()); err != nil {
+			t.Error(err)
+		}
+		if left := tables(t, p); left != nil {
+			t.Errorf("left behind: %v", left)
+		}
+	})
 }
 
 // TestACutNetworkIsLost shows the time without TCP where nobody refuses, and that the transaction under way is not counted.
 func TestACutNetworkIsLost(t *testing.T) {
-	t.Parallel()
 	ostest.NeedDeadPorts(t)
-	l, p := startLab(t)
-	c := client(t, load.Options{
-		Prober: p, Every: time.Millisecond, KnockEvery: 20 * time.Millisecond, Statement: time.Second,
-		Login: time.Second,
+	virtual.Test(t, func(t *testing.T) {
+		l, p := startLab(t)
+		c := client(t, load.Options{
+			Prober: p, Every: time.Millisecond, KnockEvery: 20 * time.Millisecond, Statement: time.Second,
+			Login: time.Second,
+		})
+		stop := start(t, c)
+		until(t, "a commit", func() bool { return c.Tally().Acknowledged > 0 })
+		fault := inject(t, l, model.LANBoard)
+		before := c.Tally()
+		until(t, "a second without TCP", func() bool { return c.Tally().TCPLost >= time.Second })
+		l.Heal(fault)
+		until(t, "commits again", func() bool { return c.Tally().Acknowledged >= before.Acknowledged+5 })
+		stop()
+		r := verify(t, c)
+		if r.Lost != 0 || r.Ghosts != 0 || r.Torn != 0 || r.Unknown > 1 || r.TCPLost < time.Second || r.LongestGap < time.Second {
+			t.Errorf("after a cut: %+v", r)
+		}
 	})
-	stop := start(t, c)
-	until(t, "a commit", func() bool { return c.Tally().Acknowledged > 0 })
-	fault := inject(t, l, model.LANBoard)
-	before := c.Tally()
-	until(t, "a second without TCP", func() bool { return c.Tally().TCPLost >= time.Second })
-	l.Heal(fault)
-	until(t, "commits again", func() bool { return c.Tally().Acknowledged >= before.Acknowledged+5 })
-	stop()
-	r := verify(t, c)
-	if r.Lost != 0 || r.Ghosts != 0 || r.Torn != 0 || r.Unknown > 1 || r.TCPLost < time.Second || r.LongestGap < time.Second {
-		t.Errorf("after a cut: %+v", r)
-	}
 }
 
 // TestATransactionInTheMiddleIsRolledBack crashes SQL Server under a long transaction: what it wrote is gone, and the
 // database is recovered for as long as there was work.
 func TestATransactionInTheMiddleIsRolledBack(t *testing.T) {
-	t.Parallel()
-	l, p := startLab(t)
-	const rows = 1500
-	c := client(t, load.Options{Prober: p, Shape: load.Long, Rows: rows, Hold: time.Hour})
-	stop := start(t, c)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	until(t, "an open transaction in SQL Server's views", func() bool {
-		w, err := p.Work(ctx)
-		return err == nil && w.Oldest > 0
+	virtual.Test(t, func(t *testing.T) {
+		l, p := startLab(t)
+		const rows = 1500
+		c := client(t, load.Options{Prober: p, Shape: load.Long, Rows: rows, Hold: time.Hour})
+		stop := start(t, c)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		until(t, "an open transaction in SQL Server's views", func() bool {
+			w, err := p.Work(ctx)
+			return err == nil && w.Oldest > 0
+		})
+		fault := inject(t, l, model.ServiceCrash)
+		healed, quick := time.Now(), model.Quick()
+		l.Heal(fault)
+		until(t, "a database in recovery", func() bool { return c.Tally().Errors["error 922"] > 0 })
+		stop()
+		r := verify(t, c)
+		// The database opens during the undo.
+		if took, least := time.Since(healed), quick.ServiceStart+rows*quick.Recovery/2; took < least {
+			t.Errorf("the database was there after %v, want at least the %v that the start and half the recovery of %d rows take", took, least, rows)
+		}
+		if r.Acknowledged != 0 || r.Unknown != 0 || r.Ghosts != 0 || r.Torn != 0 || r.Failed == 0 {
+			t.Errorf("after a crash in the middle: %+v", r)
+		}
 	})
-	fault := inject(t, l, model.ServiceCrash)
-	healed, quick := time.Now(), model.Quick()
-	l.Heal(fault)
-	until(t, "a database in recovery", func() bool { return c.Tally().Errors["error 922"] > 0 })
-	stop()
-	r := verify(t, c)
-	// The database opens during the undo.
-	if took, least := time.Since(healed), quick.ServiceStart+rows*quick.Recovery/2; took < least {
-		t.Errorf("the database was there after %v, want at least the %v that the start and half the recovery of %d rows take", took, least, rows)
-	}
-	if r.Acknowledged != 0 || r.Unknown != 0 || r.Ghosts != 0 || r.Torn != 0 || r.Failed == 0 {
-		t.Errorf("after a crash in the middle: %+v", r)
-	}
 }
 
 // TestVerifySeesWhatIsMissing takes away what was acknowledged.
 func TestVerifySeesWhatIsMissing(t *testing.T) {
-	t.Parallel()
-	_, p := startLab(t)
-	for _, shape := range []load.Shape{load.Short, load.Long} {
-		c := client(t, load.Options{Prober: p, Shape: shape, Rows: 3, Every: time.Millisecond})
-		stop := start(t, c)
-		until(t, "ten commits", func() bool { return c.Tally().Acknowledged >= 10 })
-		stop()
-		if r := verify(t, c); r.Acknowledged < 10 || r.Lost+r.Ghosts+r.Torn+r.Failed+r.Unknown != 0 {
-			t.Errorf("%v: undisturbed: %+v", shape, r)
+	virtual.Test(t, func(t *testing.T) {
+		_, p := startLab(t)
+		for _, shape := range []load.Shape{load.Short, load.Long} {
+			c := client(t, load.Options{Prober: p, Shape: shape, Rows: 3, Every: time.Millisecond})
+			stop := start(t, c)
+			until(t, "ten commits", func() bool { return c.Tally().Acknowledged >= 10 })
+			stop()
+			if r := verify(t, c); r.Acknowledged < 10 || r.Lost+r.Ghosts+r.Torn+r.Failed+r.Unknown != 0 {
+				t.Errorf("%v: undisturbed: %+v", shape, r)
+			}
+			a := c.Tables()[0]
+			do(t, p, "DELETE FROM "+a+" WHERE product_code = N'S000000002'",
+				"UPDATE "+a+" SET remark = N'product 1 #1' WHERE product_code = N'P000000001'")
+			if r := verify(t, c); r.Lost != 1 || r.Torn != 1 {
+				t.Errorf("%v: a commit and a change are missing: %+v", shape, r)
+			}
+			do(t, p, "DROP TABLE "+a)
+			if r, err := c.Verify(t.Context()); err == nil {
+				t.Errorf("%v: without its table: %+v", shape, r)
+			}
+			if err := c.Remove(t.Context()); err != nil {
+				t.Error(err)
+			}
 		}
-		a := c.Tables()[0]
-		do(t, p, "DELETE FROM "+a+" WHERE product_code = N'S000000002'",
-			"UPDATE "+a+" SET remark = N'product 1 #1' WHERE product_code = N'P000000001'")
-		if r := verify(t, c); r.Lost != 1 || r.Torn != 1 {
-			t.Errorf("%v: a commit and a change are missing: %+v", shape, r)
-		}
-		do(t, p, "DROP TABLE "+a)
-		if r, err := c.Verify(t.Context()); err == nil {
-			t.Errorf("%v: without its table: %+v", shape, r)
-		}
-		if err := c.Remove(t.Context()); err != nil {
-			t.Error(err)
-		}
-	}
+	})
 }
 
 // instance is a SQL Server whose answer to one COMMIT is cut off, before or after it is done.
@@ -330,13 +335,20 @@ func cutting(t *testing.T, i *instance) *sqlserver.Prober {
 	if err != nil {
 		t.Fatal(err)
 	}
-	address := servetest.Listen(t, srv.Serve)
+	port := virtual.Port(t, wire.Answering)
+	ended := make(chan error, 1)
+	go func() { ended <- srv.Serve(t.Context(), port) }()
+	t.Cleanup(func() {
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	})
 	trust, err := config.TLS{CAFile: dir + "/ca.pem"}.Client()
 	if err != nil {
 		t.Fatal(err)
 	}
 	p, err := sqlserver.New(sqlserver.Options{Logger: log.NewNopLogger(), Target: sqlserver.Target{
-		Address: address, Scheme: config.Basic, Username: "load", Password: func() (config.Secret, error) {
+		Address: port.Addr().String(), Scheme: config.Basic, Username: "load", Password: func() (config.Secret, error) {
 			return config.NewSecret("secret"),
 				nil
 		},
@@ -350,10 +362,8 @@ func cutting(t *testing.T, i *instance) *sqlserver.Prober {
 
 // TestACommitWhoseAnswerWasCutOffIsUnknown shows both of what may have become of it.
 func TestACommitWhoseAnswerWasCutOffIsUnknown(t *testing.T) {
-	t.Parallel()
 	for _, done := range []bool{false, true} {
-		t.Run(fmt.Sprint("done ", done), func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, fmt.Sprint("done ", done), func(t *testing.T) {
 			engine, err := sqlengine.New(always{})
 			if err != nil {
 				t.Fatal(err)
@@ -379,57 +389,59 @@ func TestACommitWhoseAnswerWasCutOffIsUnknown(t *testing.T) {
 // TestTablesAreMadeAndRemoved shows that a drill that was killed is cleaned up after by a later one, and that nobody else's
 // tables are touched.
 func TestTablesAreMadeAndRemoved(t *testing.T) {
-	t.Parallel()
-	_, p := startLab(t)
-	old := time.Now().UTC().Add(-25 * time.Hour).Format("20060102t150405")
-	young := time.Now().UTC().Add(-time.Hour).Format("20060102t150405")
-	for _, name := range []string{load.Prefix + old + "_x_a", load.Prefix + young + "_x_a", load.Prefix + "mine", "orders"} {
-		do(t, p, "CREATE TABLE sales.dbo."+name+" (n int)")
-	}
-	c := client(t, load.Options{Prober: p, Rows: 1201, Shape: load.Long})
-	got := strings.Join(tables(t, p), " ")
-	if strings.Contains(got, old) || !strings.Contains(got, young) || !strings.Contains(got, "mine") || !strings.Contains(got, "orders") {
-		t.Errorf("after Prepare there are %s", got)
-	}
-	if err := c.Prepare(t.Context()); err == nil || !strings.Contains(err.Error(), "2714") &&
-		!strings.Contains(err.Error(), "already an object") {
-		t.Errorf("a second Prepare = %v, want SQL Server's refusal", err)
-	}
-	if got := tables(t, p); len(got) != 3 {
-		t.Errorf("a Prepare that failed left %v", got)
-	}
-	if err := c.Remove(t.Context()); err != nil {
-		t.Errorf("Remove where there is nothing = %v", err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		_, p := startLab(t)
+		old := time.Now().UTC().Add(-25 * time.Hour).Format("20060102t150405")
+		young := time.Now().UTC().Add(-time.Hour).Format("20060102t150405")
+		for _, name := range []string{load.Prefix + old + "_x_a", load.Prefix + young + "_x_a", load.Prefix + "mine", "orders"} {
+			do(t, p, "CREATE TABLE sales.dbo."+name+" (n int)")
+		}
+		c := client(t, load.Options{Prober: p, Rows: 1201, Shape: load.Long})
+		got := strings.Join(tables(t, p), " ")
+		if strings.Contains(got, old) || !strings.Contains(got, young) || !strings.Contains(got, "mine") || !strings.Contains(got, "orders") {
+			t.Errorf("after Prepare there are %s", got)
+		}
+		if err := c.Prepare(t.Context()); err == nil || !strings.Contains(err.Error(), "2714") &&
+			!strings.Contains(err.Error(), "already an object") {
+			t.Errorf("a second Prepare = %v, want SQL Server's refusal", err)
+		}
+		if got := tables(t, p); len(got) != 3 {
+			t.Errorf("a Prepare that failed left %v", got)
+		}
+		if err := c.Remove(t.Context()); err != nil {
+			t.Errorf("Remove where there is nothing = %v", err)
+		}
+	})
 }
 
 func TestNewRefuses(t *testing.T) {
-	t.Parallel()
-	_, p := startLab(t)
-	for name, o := range map[string]load.Options{
-		"no prober":   {Database: "sales"},
-		"no database": {Prober: p},
-		"tempdb":      {Prober: p, Database: "TempDB"},
-		"master":      {Prober: p, Database: "master"},
-		"rows":        {Prober: p, Database: "sales", Rows: -1},
-		"many rows":   {Prober: p, Database: "sales", Rows: 10_001},
-		"hold":        {Prober: p, Database: "sales", Hold: -time.Second},
-	} {
-		if _, err := load.New(o); err == nil {
-			t.Errorf("%s: New = nil", name)
+	virtual.Test(t, func(t *testing.T) {
+		_, p := startLab(t)
+		for name, o := range map[string]load.Options{
+			"no prober":   {Database: "sales"},
+			"no database": {Prober: p},
+			"tempdb":      {Prober: p, Database: "TempDB"},
+			"master":      {Prober: p, Database: "master"},
+			"rows":        {Prober: p, Database: "sales", Rows: -1},
+			"many rows":   {Prober: p, Database: "sales", Rows: 10_001},
+			"hold":        {Prober: p, Database: "sales", Hold: -time.Second},
+		} {
+			if _, err := load.New(o); err == nil {
+				t.Errorf("%s: New = nil", name)
+			}
 		}
-	}
-	c, err := load.New(load.Options{Prober: p, Database: "sales"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Run(t.Context()); err == nil {
-		t.Error("Run before Prepare = nil")
-	}
-	if s, err := load.ShapeNamed("long"); err != nil || s != load.Long {
-		t.Errorf("ShapeNamed(long) = %v, %v", s, err)
-	}
-	if _, err := load.ShapeNamed("wide"); err == nil {
-		t.Error("ShapeNamed(wide) = nil")
-	}
+		c, err := load.New(load.Options{Prober: p, Database: "sales"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Run(t.Context()); err == nil {
+			t.Error("Run before Prepare = nil")
+		}
+		if s, err := load.ShapeNamed("long"); err != nil || s != load.Long {
+			t.Errorf("ShapeNamed(long) = %v, %v", s, err)
+		}
+		if _, err := load.ShapeNamed("wide"); err == nil {
+			t.Error("ShapeNamed(wide) = nil")
+		}
+	})
 }

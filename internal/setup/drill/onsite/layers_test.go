@@ -15,16 +15,15 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // clusterWords finds a line that somebody without a cluster should not have to read.
 var clusterWords = regexp.MustCompile(`(?i).*(cluster|\bnodes?\b|\broles?\b|quorum|failover).*`)
 
 func TestADrillWithoutACluster(t *testing.T) {
-	t.Parallel()
 	for layer, impossible := range map[config.Layer]string{config.LayerWindows: "guest-crash", config.LayerHost: "host-power-off"} {
-		t.Run(string(layer), func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, string(layer), func(t *testing.T) {
 			c := startWith(t, lab.Options{Spec: model.Default(model.Quick()).On(layer)}, func(c *chain) {
 				i := incident.Incident{ID: "i1", Subject: subject, Phase: incident.Healed, OpenedAt: time.Now().Add(time.Minute)}
 				i.Verdicts = []guard.Verdict{{Guard: "G12", Name: "quorum", Outcome: guard.NotApplicable}}
@@ -55,13 +54,14 @@ func TestADrillWithoutACluster(t *testing.T) {
 }
 
 func TestTheLoadFindsExpressWithoutBrowser(t *testing.T) {
-	t.Parallel()
-	if runtime.GOOS != "linux" {
-		t.Skip("the lab's addresses need Linux")
-	}
-	c := startWith(t, lab.Options{Spec: model.Single(model.Quick()), WithoutBrowser: true}.AsInstalled(), nil)
-	c.options.Cluster = "plant"
-	c.options.VM = "MES01"
-	c.options.Instance = "SQLEXPRESS"
-	c.wantNoTables(t) // this needs a login
+	virtual.Test(t, func(t *testing.T) {
+		if runtime.GOOS != "linux" {
+			t.Skip("the lab's addresses need Linux")
+		}
+		c := startWith(t, lab.Options{Spec: model.Single(model.Quick()), WithoutBrowser: true}.AsInstalled(), nil)
+		c.options.Cluster = "plant"
+		c.options.VM = "MES01"
+		c.options.Instance = "SQLEXPRESS"
+		c.wantNoTables(t) // this needs a login
+	})
 }
