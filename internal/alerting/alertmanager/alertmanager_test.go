@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -20,8 +18,9 @@ import (
 	"github.com/prometheus/alertmanager/pkg/labels"
 
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
+	"github.com/hypervigil/hypervigil/internal/lab/wire"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
-	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 func TestNewNamesAWrongURLWithoutItsPassword(t *testing.T) {
@@ -68,7 +67,6 @@ func with(l map[string]string, name, value string) map[string]string {
 }
 
 func TestAsk(t *testing.T) {
-	t.Parallel()
 	mine := labelsOf("SQL01")
 	firing := held{labels: mine, startsAt: start}
 	change := func(f func(*held)) held {
@@ -149,22 +147,17 @@ func TestAsk(t *testing.T) {
 		"an alert without a start":  {ams: am{holding(change(func(h *held) { h.startsAt = time.Time{} }))}, failure: dial.Protocol, detail: "has no start"},
 		"a null in the list":        {ams: am{says(200, "application/json", "[null]")}, failure: dial.Protocol},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, name, func(t *testing.T) {
 			var urls []string
 			for _, h := range c.ams {
 				urls = append(urls, serve(t, h))
 			}
-			timeout := time.Minute // for a busy machine
-			if c.failure == dial.QueryTimeout || c.detail == "query_timeout" {
-				timeout = 2 * time.Second
-			}
+			const timeout = 2 * time.Second
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()
 			begun := time.Now()
-			stop := servetest.Late(ctx)
 			got := client(t, urls...).Query(ctx, mine)
-			if late := stop(); late > time.Second {
+			if late := time.Since(begun) - timeout; late > 0 {
 				t.Errorf("Ask returned %v after its deadline", late)
 			}
 			if got.Failure != c.failure || got.Known() != (c.failure == dial.Answered) {
@@ -201,16 +194,17 @@ func TestAskReadsNoMoreThanABoundedAnswer(t *testing.T) {
 
 // TestAskDoesNotAgeAnAnswer: the reading's time is that of the first answer, however long another one takes.
 func TestAskDoesNotAgeAnAnswer(t *testing.T) {
-	t.Parallel()
-	fast := serve(t, holding(held{labels: labelsOf("SQL01"), startsAt: start}))
-	slow := serve(t, hangs(""))
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	got := client(t, slow, fast).Query(ctx, labelsOf("SQL01"))
-	ended := time.Now()
-	if !got.Value.Active || ended.Sub(got.At) < time.Second/2 {
-		t.Errorf("Ask = %+v, %v before its end; want an active alert with the time of the first answer", got, ended.Sub(got.At))
-	}
+	virtual.Test(t, func(t *testing.T) {
+		fast := serve(t, holding(held{labels: labelsOf("SQL01"), startsAt: start}))
+		slow := serve(t, hangs(""))
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		got := client(t, slow, fast).Query(ctx, labelsOf("SQL01"))
+		ended := time.Now()
+		if !got.Value.Active || ended.Sub(got.At) < time.Second/2 {
+			t.Errorf("Ask = %+v, %v before its end; want an active alert with the time of the first answer", got, ended.Sub(got.At))
+		}
+	})
 }
 
 func TestAskIgnoresLabelsWithoutAValue(t *testing.T) {
@@ -290,29 +284,25 @@ func TestAskEndsWithItsContext(t *testing.T) {
 
 // TestAskOverTLSVerifiesTheCertificate also covers a peer that never answers the handshake.
 func TestAskOverTLSVerifiesTheCertificate(t *testing.T) {
-	t.Parallel()
-	server := httptest.NewUnstartedServer(holding(held{labels: labelsOf("SQL01"), startsAt: start}))
-	server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError) // the expected rejections
-	server.StartTLS()
-	t.Cleanup(server.Close)
-	got := client(t, server.URL).Query(t.Context(), labelsOf("SQL01"))
-	if got.Failure != dial.TLS {
-		t.Errorf("Ask of a server with a certificate of its own = %+v, want the failure %q", got, dial.TLS)
-	}
-	c := client(t, server.URL)
-	if _, err := c.Acting(t.Context()); !errors.As(err, new(x509.UnknownAuthorityError)) {
-		t.Errorf("Acting = %v, want an unknown authority", err)
-	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-	defer cancel()
-	if got := client(t, "https://"+l.Addr().String()).Query(ctx, labelsOf("SQL01")); got.Failure != dial.TLSTimeout {
-		t.Errorf("Ask of a server that does not shake hands = %+v, want the failure %q", got, dial.TLSTimeout)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		server := virtual.Unstarted(t, holding(held{labels: labelsOf("SQL01"), startsAt: start}))
+		server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError) // the expected rejections
+		server.StartTLS()
+		got := client(t, server.URL).Query(t.Context(), labelsOf("SQL01"))
+		if got.Failure != dial.TLS {
+			t.Errorf("Ask of a server with a certificate of its own = %+v, want the failure %q", got, dial.TLS)
+		}
+		c := client(t, server.URL)
+		if _, err := c.Acting(t.Context()); !errors.As(err, new(x509.UnknownAuthorityError)) {
+			t.Errorf("Acting = %v, want an unknown authority", err)
+		}
+		l := virtual.Port(t, wire.Answering)
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		if got := client(t, "https://"+l.Addr().String()).Query(ctx, labelsOf("SQL01")); got.Failure != dial.TLSTimeout {
+			t.Errorf("Ask of a server that does not shake hands = %+v, want the failure %q", got, dial.TLSTimeout)
+		}
+	})
 }
 
 func TestClosedClientAsksNobody(t *testing.T) {
@@ -328,33 +318,34 @@ func TestClosedClientAsksNobody(t *testing.T) {
 }
 
 func TestActing(t *testing.T) {
-	t.Parallel()
-	one, two, three := labelsOf("SQL01"), labelsOf("SQL02"), labelsOf("SQL03")
-	notice := with(labelsOf("SQL04"), "hypervigil", "tell")
-	first := holding(
-		held{labels: three, startsAt: start, silenced: []string{"s"}, state: "suppressed"},
-		held{labels: two, startsAt: start},
-		held{labels: one, startsAt: start},
-		held{labels: notice, startsAt: start},
-	)
-	second := holding(
-		held{labels: one, startsAt: start.Add(-time.Minute)},
-		held{labels: two, startsAt: start, inhibited: []string{"f"}, state: "suppressed"},
-		held{labels: three, startsAt: start, silenced: []string{"s"}, state: "suppressed"},
-	)
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	got, err := client(t, serve(t, nil), serve(t, first), serve(t, second), serve(t, hangs(""))).Acting(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := []Alert{
-		{Labels: one, StartsAt: start.Add(-time.Minute), Fingerprint: "SQL01-fingerprint"},
-		{Labels: two, StartsAt: start, Fingerprint: "SQL02-fingerprint", Suppressed: true},
-	}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("Acting (-want +got):\n%s", diff)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		one, two, three := labelsOf("SQL01"), labelsOf("SQL02"), labelsOf("SQL03")
+		notice := with(labelsOf("SQL04"), "hypervigil", "tell")
+		first := holding(
+			held{labels: three, startsAt: start, silenced: []string{"s"}, state: "suppressed"},
+			held{labels: two, startsAt: start},
+			held{labels: one, startsAt: start},
+			held{labels: notice, startsAt: start},
+		)
+		second := holding(
+			held{labels: one, startsAt: start.Add(-time.Minute)},
+			held{labels: two, startsAt: start, inhibited: []string{"f"}, state: "suppressed"},
+			held{labels: three, startsAt: start, silenced: []string{"s"}, state: "suppressed"},
+		)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		got, err := client(t, serve(t, nil), serve(t, first), serve(t, second), serve(t, hangs(""))).Acting(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := []Alert{
+			{Labels: one, StartsAt: start.Add(-time.Minute), Fingerprint: "SQL01-fingerprint"},
+			{Labels: two, StartsAt: start, Fingerprint: "SQL02-fingerprint", Suppressed: true},
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("Acting (-want +got):\n%s", diff)
+		}
+	})
 }
 
 func TestActingWhereNobodyAnswers(t *testing.T) {

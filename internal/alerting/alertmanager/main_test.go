@@ -3,9 +3,7 @@ package alertmanager
 import (
 	"encoding/json"
 	"net/http"
-	"net/http/httptest"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,7 +12,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/hypervigil/hypervigil/internal/config"
-	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/lab/wire"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -117,21 +116,14 @@ func withoutSilences() http.HandlerFunc {
 	}
 }
 
-// redirects sends a redirect, and fails the test if the other server is called.
+// redirects sends a redirect, and fails the test if it is followed.
 func redirects(t *testing.T, status int) http.HandlerFunc {
-	var bait atomic.Int32
-	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		bait.Add(1)
-		holding()(w, r)
-	}))
-	t.Cleanup(func() {
-		other.Close()
-		if n := bait.Load(); n != 0 {
-			t.Errorf("a redirect was followed %d times", n)
-		}
-	})
 	return func(w http.ResponseWriter, r *http.Request) {
-		http.Redirect(w, r, other.URL+"/api/v2/alerts", status)
+		if r.URL.Path == "/bait" {
+			t.Error("a redirect was followed")
+			return
+		}
+		http.Redirect(w, r, "/bait", status)
 	}
 }
 
@@ -139,11 +131,9 @@ func redirects(t *testing.T, status int) http.HandlerFunc {
 func serve(t *testing.T, h http.Handler) string {
 	t.Helper()
 	if h == nil {
-		return "http://" + servetest.Refusing(t)
+		return "http://" + virtual.Port(t, wire.Refusing).Addr().String()
 	}
-	server := httptest.NewServer(h)
-	t.Cleanup(server.Close)
-	return server.URL
+	return virtual.Serve(t, h)
 }
 
 func client(t *testing.T, urls ...string) *Client {
