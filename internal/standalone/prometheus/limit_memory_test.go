@@ -4,6 +4,7 @@ package prometheus
 
 import (
 	"flag"
+	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"regexp"
@@ -12,6 +13,8 @@ import (
 	"runtime/metrics"
 	"testing"
 	"time"
+
+	"github.com/hypervigil/hypervigil/internal/test/support/quiet"
 )
 
 var randomQueries = flag.Uint64("queries", 60, "how many random queries are sent")
@@ -42,11 +45,25 @@ func expand(random *rand.Rand, text string, depth int) string {
 	})
 }
 
-// TestNoRandomQueryTakesTheMemory uses the 100,000 series of about 100 SQL Servers.
 func TestNoRandomQueryTakesTheMemory(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it computes for some seconds")
 	}
+	sendRandomQueries(t)
+}
+
+func TestNoRandomQueryTakesTooLong(t *testing.T) {
+	quiet.Need(t)
+	for query, took := range sendRandomQueries(t) {
+		if took > 30*time.Second {
+			t.Errorf("%s: %v", query, took)
+		}
+	}
+}
+
+// sendRandomQueries uses the 100,000 series of about 100 SQL Servers. It checks the memory of each query, and returns their times.
+func sendRandomQueries(t *testing.T) map[string]time.Duration {
+	times := map[string]time.Duration{}
 	const allowed = 200e6
 	r := newReader(t, 100_000)
 	defer debug.SetGCPercent(debug.SetGCPercent(25)) // only a collection measures the live heap
@@ -62,14 +79,17 @@ func TestNoRandomQueryTakesTheMemory(t *testing.T) {
 			}
 		})
 		most = max(most, added)
-		if took := time.Since(began); added > allowed || took > 30*time.Second {
-			t.Errorf("seed %d, %d steps of %s: %d MB and %v", seed, steps, query, added/1e6, took)
+		name := fmt.Sprintf("seed %d, %d steps of %s", seed, steps, query)
+		times[name] = time.Since(began)
+		if added > allowed {
+			t.Errorf("%s: %d MB", name, added/1e6)
 		}
 	}
 	t.Logf("%d queries were answered, and the largest added %d MB", answered, most/1e6)
 	if answered < *randomQueries/4 {
 		t.Error("too few queries were answered")
 	}
+	return times
 }
 
 // addedHeap returns by how many bytes the live heap grows at most while work runs.

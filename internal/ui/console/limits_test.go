@@ -21,15 +21,27 @@ import (
 	"github.com/hypervigil/hypervigil/internal/ledger/audit"
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
+	"github.com/hypervigil/hypervigil/internal/test/support/quiet"
 	"github.com/hypervigil/hypervigil/internal/test/support/requesttest"
 	"github.com/hypervigil/hypervigil/internal/ui/console"
 )
 
-// TestNoRandomRequestCostsTooMuch has 1,000 VMs, and as many pauses and bytes of incidents as the defaults allow.
 func TestNoRandomRequestCostsTooMuch(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it computes for some seconds")
 	}
+	randomRequests(t).Run(t)
+}
+
+func TestNoRandomRequestTakesTooLong(t *testing.T) {
+	quiet.Need(t)
+	r := randomRequests(t)
+	r.Timed = true
+	r.Run(t)
+}
+
+// randomRequests has 1,000 VMs, and as many pauses and bytes of incidents as the defaults allow.
+func randomRequests(t *testing.T) requesttest.Reader {
 	small := state()
 	cluster := small.Config.Clusters[0]
 	cluster.Nodes = []*config.Node{{Name: "HV1"}}
@@ -49,10 +61,10 @@ func TestNoRandomRequestCostsTooMuch(t *testing.T) {
 	}
 	b := newBrowser(t)
 	b.state.Store(&s)
-	requesttest.Reader{
+	return requesttest.Reader{
 		Handler: b.handler, Routes: requesttest.Routes(t, "."), Parameters: requesttest.Parameters(t, "."), Requests: 3,
 		Valid: map[string]string{"cluster": cluster.Name, "vm": "SQL1", "node": "HV1", "id": "1", "name": "none"},
-	}.Run(t)
+	}
 }
 
 func TestAnUploadIsNotRead(t *testing.T) {

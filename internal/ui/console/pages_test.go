@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -189,8 +190,7 @@ func TestOnlyOurScriptAndStyleRun(t *testing.T) {
 	}
 }
 
-// TestAThousandVMs: the first page stays small and fast with 1,000 VMs and 10,000 incidents. The fastest of several requests
-// counts, because other programs share the machine.
+// TestAThousandVMs: the first page stays small and fast with 1,000 VMs and 10,000 incidents. The median of nine requests counts.
 func TestAThousandVMs(t *testing.T) { // it measures time
 	quiet.Need(t)
 	b := newBrowser(t)
@@ -232,17 +232,19 @@ func TestAThousandVMs(t *testing.T) { // it measures time
 	b.state.Store(&s)
 	b.useHistory()
 	const maximum = 100 * time.Millisecond
-	fastest, size := time.Hour, 0
-	for n := 0; n < 40 && fastest > maximum; n++ {
+	times, size := make([]time.Duration, 9), 0
+	for n := range times {
 		began := time.Now()
-		w := b.send("GET", "/", nil)
-		fastest, size = min(fastest, time.Since(began)), w.Body.Len()
+		size = b.send("GET", "/", nil).Body.Len()
+		times[n] = time.Since(began)
 	}
+	slices.Sort(times)
+	median := times[len(times)/2]
 	if size > 100_000 || size < 50_000 {
 		t.Errorf("the page has %d bytes, want all VMs in at most 100,000", size)
 	}
-	if fastest > maximum {
-		t.Errorf("the page took %s, want at most %s", fastest, maximum)
+	if median > maximum {
+		t.Errorf("the page took %s, want at most %s", median, maximum)
 	}
-	t.Logf("%d bytes in %s", size, fastest)
+	t.Logf("%d bytes in %s", size, median)
 }

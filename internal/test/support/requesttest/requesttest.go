@@ -31,6 +31,9 @@ const (
 
 // Reader sends requests without a sign-in.
 type Reader struct {
+	// Timed also limits the time of each request. Only a test with quiet.Need may set it.
+	Timed bool
+
 	Handler    http.Handler
 	Routes     []string          // patterns, such as "GET /vms/{cluster}/{vm}"
 	Parameters []string          // names for the query and the body
@@ -51,7 +54,8 @@ func (r Reader) Run(t *testing.T) {
 		for seed := range r.Requests * *rounds {
 			request := r.request(route, seed)
 			c := measure(r.Handler, request)
-			if c.bytes > allowedBytes || c.time > allowedTime {
+			late := r.Timed && c.time > allowedTime
+			if late || c.bytes > allowedBytes {
 				t.Fatalf("%s, seed %d: %d MB and %v for %.200s", route, seed, c.bytes/1e6, c.time, request.URL)
 			}
 			worst = cost{bytes: max(worst.bytes, c.bytes), time: max(worst.time, c.time)}
