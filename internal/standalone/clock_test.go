@@ -20,6 +20,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/freeport"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/lab/stack"
+	"github.com/hypervigil/hypervigil/internal/test/support/quiet"
 	"github.com/hypervigil/hypervigil/internal/test/support/wallclock"
 )
 
@@ -84,7 +85,7 @@ func (r *running) finds(query string) bool {
 }
 
 func TestTheProgramOutlastsItsClock(t *testing.T) {
-	slow(t)
+	quiet.Need(t) // it limits the time until a command, and a process of its own has no virtual time
 	const down, jumped = "firing SQLServerUnreachable SQL02", "firing HypervigilClockJumped"
 	for name, c := range map[string]struct {
 		atStart string

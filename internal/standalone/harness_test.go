@@ -5,9 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"mime/quotedprintable"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/textproto"
 	"os"
 	"path/filepath"
@@ -22,7 +20,9 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/lab/wire"
 	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
+	bubble "github.com/hypervigil/hypervigil/internal/test/support/virtual"
 	"github.com/hypervigil/hypervigil/internal/ui/console"
 	"github.com/hypervigil/hypervigil/rules"
 )
@@ -85,8 +85,7 @@ func (i *inbox) with(parts ...string) []string {
 // mailServer accepts every mail. It returns the field email_configs that sends to it.
 func mailServer(t *testing.T) (field string, mails *inbox) {
 	t.Helper()
-	l, mails := must(net.Listen("tcp", "127.0.0.1:0")), &inbox{}
-	t.Cleanup(func() { l.Close() })
+	l, mails := bubble.Port(t, wire.Answering), &inbox{}
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
 			talk := textproto.NewConn(c)
@@ -112,13 +111,12 @@ func mailServer(t *testing.T) (field string, mails *inbox) {
 func hookServer(t *testing.T) (url string, requests *inbox) {
 	t.Helper()
 	requests = &inbox{}
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	url = bubble.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		_, _ = requests.Write(append([]byte(r.URL.Path+" "), body...))
 		_, _ = io.WriteString(w, "ok")
 	}))
-	t.Cleanup(s.Close)
-	return s.URL, requests
+	return url, requests
 }
 
 const approverToken = "the-token-of-the-approver-ada-0123456789"
@@ -130,7 +128,7 @@ func newLab(t *testing.T, more string) (l *lab.Lab, file string) {
 	dir := ostest.HistoryDir(t)
 	spec := model.Default(model.Quick())
 	spec.VMs = spec.VMs[:2]
-	l = must(lab.Start(lab.Options{Spec: spec, Dir: dir, Logger: log.NewNopLogger()}))
+	l = must(lab.Start(lab.Options{Spec: spec, Dir: dir, Logger: log.NewNopLogger(), Memory: bubble.Network()}))
 	t.Cleanup(func() { l.Close() })
 	file = must(l.Config(lab.ConfigOptions{
 		Standalone: true, HoldOff: time.Second, Sample: time.Second, LedgerPath: "data/ledger.db",
@@ -157,7 +155,7 @@ func start(t *testing.T, file string) *running {
 
 func startAt(t *testing.T, file, externalURL string) *running {
 	t.Helper()
-	lines, web := &inbox{}, httptest.NewUnstartedServer(nil)
+	lines, web := &inbox{}, bubble.Unstarted(t, nil)
 	o := Options{Speed: rules.Fast, Slog: slog.New(slog.NewTextHandler(lines, nil))}
 	o.ConfigFile, o.Logger, o.URL = file, level.NewFilter(log.NewLogfmtLogger(lines), level.AllowInfo()), externalURL
 	p, err := New(o)

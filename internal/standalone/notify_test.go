@@ -11,6 +11,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
+	bubble "github.com/hypervigil/hypervigil/internal/test/support/virtual"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 
@@ -101,12 +102,16 @@ func TestNotifyTestReachesEachKindAndNamesAFailure(t *testing.T) {
 }
 
 func TestADeadChannelStopsNoStart(t *testing.T) {
-	slow(t)
-	_, file := newLab(t, "notify: {people: {email_configs: [{to: dba@corp.example, smarthost: 'mail.invalid:25'}]}}\n")
-	p := start(t, file)
-	const problem = "notify.people.email_configs[0].from: is missing"
-	until(t, "the channel's problem on the console", func() bool { return p.shows("/api/v1/overview", problem) })
-	if _, body := p.request("POST", "/-/reload", ""); !strings.Contains(body, problem) {
-		t.Errorf("the reload answers %s, want %q", body, problem)
+	if testing.Short() {
+		t.Skip("it computes for some seconds")
 	}
+	bubble.Test(t, func(t *testing.T) {
+		_, file := newLab(t, "notify: {people: {email_configs: [{to: dba@corp.example, smarthost: 'mail.invalid:25'}]}}\n")
+		p := start(t, file)
+		const problem = "notify.people.email_configs[0].from: is missing"
+		until(t, "the channel's problem on the console", func() bool { return p.shows("/api/v1/overview", problem) })
+		if _, body := p.request("POST", "/-/reload", ""); !strings.Contains(body, problem) {
+			t.Errorf("the reload answers %s, want %q", body, problem)
+		}
+	})
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/lab/stack"
 	"github.com/hypervigil/hypervigil/internal/reporting/overview"
+	"github.com/hypervigil/hypervigil/internal/test/support/quiet"
 )
 
 // starve lets a process run only for a moment every four seconds, until end is called.
@@ -45,7 +46,7 @@ func starve(p *stack.Process) (end func()) {
 }
 
 func TestAStarvedProgramBlamesNobody(t *testing.T) {
-	slow(t)
+	quiet.Need(t)
 	dir := t.TempDir()
 	spec := model.Default(model.Quick())
 	spec.VMs = spec.VMs[:2]
