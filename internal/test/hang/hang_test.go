@@ -17,8 +17,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // TestEveryWayOfHanging has SQL Servers, hosts, guests and clusters hang for a minute, or as long as HANG_FOR says
-// (make soak-hang: ten), and looks at every answer and at what is left. Under the race detector it is two or three
-// answers of each peer, their reasons and what is left: see Options.AnyTime.
+// (make soak-hang: ten), and looks at every answer and at what is left.
 func TestEveryWayOfHanging(t *testing.T) {
 	quiet.Need(t)
 	if runtime.GOOS != "linux" {
@@ -30,11 +29,6 @@ func TestEveryWayOfHanging(t *testing.T) {
 		if o.For, err = time.ParseDuration(s); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if underRace {
-		// Twice at least, for a stream of the diagnostics that was asked for once waits for minutes to be asked again.
-		o.Every, o.Timeout, o.AnyTime = 5*time.Second, 2500*time.Millisecond, true
-		o.For = 2 * o.Every
 	}
 	o.realm(t)
 	r, err := Run(t.Context(), o)
@@ -77,9 +71,6 @@ func TestAHungNeighbourCostsNothing(t *testing.T) {
 	quiet.Need(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("a SYN that stays unanswered needs Linux")
-	}
-	if underRace {
-		t.Skip("the race detector takes several times what is measured; the same test runs without it")
 	}
 	list, err := Neighbours(t.Context(), t.TempDir(), 120, 4)
 	if err != nil {

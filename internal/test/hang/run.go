@@ -2,7 +2,6 @@ package hang
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,14 +24,9 @@ type Options struct {
 	Dir string
 	// For is how long the peers are scraped, Every how often each.
 	For, Every time.Duration
-	// Timeout is the modules'; 900 ms, mssql_availability's own, where zero.
-	Timeout time.Duration
 	// Realm adds hosts and SQL Servers that take tickets, and the same whose KDC, which is at this address otherwise, hangs.
 	Realm *lab.Kerberos
 	KDC   string
-	// AnyTime takes an answer at any time for one in time: the race detector makes TLS take ten times as long, on both
-	// sides, and what this process had no time for says nothing. Everything else is judged.
-	AnyTime bool
 }
 
 // Result is what Run saw.
@@ -51,12 +45,11 @@ type Result struct {
 // while apart, a target must be late to count as such. Of all answers no more than one in lateShare may be: on two cores
 // none of 1,868 was with a load of nine, and 28 of 1,893 with one of twenty-two.
 const (
-	tries     = 3
-	lateShare = 20
-	maxHeap   = 4 << 20
-	// patientTries is the same where any time is in time, and only the stage counts.
-	patientTries = 8
-	idleAfter    = 3 * time.Minute // five missed scrapes close the stream of the diagnostics
+	tries         = 3
+	lateShare     = 20
+	maxHeap       = 4 << 20
+	moduleTimeout = 900 * time.Millisecond // that of mssql_availability
+	idleAfter     = 3 * time.Minute        // five missed scrapes close the stream of the diagnostics
 )
 
 // Run has every peer scraped at once, over and over, and judges. The error says that the experiment could not be made.
@@ -77,7 +70,7 @@ func Run(ctx context.Context, o Options) (result Result, err error) {
 	closing := sync.OnceValue(s.close)
 	defer func() { err = errors.Join(err, closing()) }()
 	for n, each := range sites {
-		each.dir, each.timeout, each.exporters = filepath.Join(o.Dir, fmt.Sprint(n)), cmp.Or(o.Timeout, 900*time.Millisecond), 1
+		each.dir, each.timeout, each.exporters = filepath.Join(o.Dir, fmt.Sprint(n)), moduleTimeout, 1
 		one := &fixture{}
 		s.closers = append(s.closers, one.close)
 		if err := one.open(each); err != nil {
@@ -100,7 +93,7 @@ func Run(ctx context.Context, o Options) (result Result, err error) {
 		}
 	}
 	r := &running{
-		targets: s.hung, timeout: cmp.Or(o.Timeout, 900*time.Millisecond), anyTime: o.AnyTime,
+		targets: s.hung, timeout: moduleTimeout,
 		reasons: map[*target]map[string]int{},
 	}
 	if err := r.run(ctx, o, s.peers); err != nil {
@@ -152,7 +145,6 @@ func (r *running) run(ctx context.Context, o Options, p peers) error {
 type running struct {
 	targets []*target
 	timeout time.Duration
-	anyTime bool
 
 	mu      sync.Mutex
 	result  Result
@@ -217,9 +209,6 @@ func (r *running) note(t *target, a answer, err error, try int) bool {
 	}
 	r.result.Lates = append(r.result.Lates, a.late)
 	r.result.Wall = append(r.result.Wall, max(0, a.took-r.timeout))
-	if r.anyTime { // and few answers, so a target is asked again until its stage is known
-		return t.reason == "" || r.reasons[t][string(t.reason)] > 0 || try == patientTries
-	}
 	if a.late <= Lateness {
 		return true
 	}
@@ -269,9 +258,6 @@ func (r *running) evaluate(before, after left) {
 		}
 		// Not each time: on a busy machine the deadline can come before the stage.
 		seen := r.reasons[t]
-		if r.anyTime && t.reason == dial.LoginTimeout && seen[string(dial.Auth)] > 0 {
-			continue // the login hung before the answers counted, and the password is held back since
-		}
 		if seen[string(t.reason)] == 0 {
 			r.fail("%s of %s: reasons %v, and never %s", t.module, t.name, seen, t.reason)
 		}
