@@ -46,7 +46,7 @@ func TestAnOldAddressIsSilent(t *testing.T) {
 	if err := l.Change(model.Change{Kind: model.NewAddress, VM: "SQL01"}); err != nil {
 		t.Fatal(err)
 	}
-	if was, is := knock(t, old), knock(t, l.Address(instance)); was != "silent" || is != "accepts" {
+	if was, is := knock(t, old, "silent"), knock(t, l.Address(instance), "accepts"); was != "silent" || is != "accepts" {
 		t.Errorf("the old address: %s, the new one: %s", was, is)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // faulty is a lab of today with what asks it.
@@ -43,7 +44,7 @@ func startFaultyAs(t *testing.T, as func(model.Spec) model.Spec) faulty {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := lab.Start(lab.Options{Spec: as(model.Default(p).In(e)), Dir: t.TempDir(), Logger: log.NewNopLogger()})
+	l, err := lab.Start(lab.Options{Spec: as(model.Default(p).In(e)), Dir: t.TempDir(), Logger: log.NewNopLogger(), Memory: virtual.Network()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,17 +129,20 @@ func (f faulty) sql(instance string) *sql.DB {
 			"dial timeout":          {"20"},
 		}.Encode(),
 	}
-	db, err := sql.Open("sqlserver", u.String())
+	connector, err := mssql.NewConnector(u.String())
 	if err != nil {
 		f.t.Fatal(err)
 	}
+	if network := virtual.Network(); network != nil {
+		connector.Dialer = network
+	}
+	db := sql.OpenDB(connector)
 	f.t.Cleanup(func() { _ = db.Close() })
 	return db
 }
 
 // TestFaultsOfTheClusterAsItsNodesTell: each node's own word, and where it has none, that.
 func TestFaultsOfTheClusterAsItsNodesTell(t *testing.T) {
-	t.Parallel()
 	const within = 20 * time.Second
 	tests := []struct {
 		fault     string
@@ -151,13 +155,13 @@ func TestFaultsOfTheClusterAsItsNodesTell(t *testing.T) {
 		{model.Drain, "HV1 2/8 HV2 0/0 HV3 0/0 votes 3 of 2", "HV1 2/8 HV2 0/0 HV3 0/0 votes 3 of 2"},
 	}
 	for _, tt := range tests {
-		t.Run(tt.fault, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, tt.fault, func(t *testing.T) {
 			f := startFaulty(t)
 			f.inject(model.Request{Fault: tt.fault, Node: "HV1"})
 			for node, want := range map[string]string{"HV1": tt.hv1, "HV2": tt.rest} {
 				got := f.view(node, within)
 				for until := time.Now().Add(within); !agrees(got, want) && time.Now().Before(until); got = f.view(node, within) {
+					time.Sleep(100 * time.Millisecond)
 				}
 				if !agrees(got, want) {
 					t.Errorf("%s says %q, want %q", node, got, want)
@@ -181,7 +185,7 @@ func TestAGrayHostAcceptsAndIsSilent(t *testing.T) {
 	for _, fault := range []string{model.GrayHost, model.HostDisk} {
 		f := startFaulty(t)
 		f.inject(model.Request{Fault: fault, Node: "HV1"})
-		if got := knock(t, f.Address("HV1")); got != "accepts" {
+		if got := knock(t, f.Address("HV1"), "accepts"); got != "accepts" {
 			t.Errorf("%s: HV1 %s, want it to accept", fault, got)
 		}
 		if got := f.view("HV1", 300*time.Millisecond); !strings.HasPrefix(got, "no view") {
@@ -265,89 +269,92 @@ func TestALostVolumePausesItsMachines(t *testing.T) {
 	if err != nil || len(volumes) != 1 || volumes[0].Fault != wmi.VolumeFaultNoAccess {
 		t.Errorf("volumes %+v, %v", volumes, err)
 	}
-	if got := knock(t, f.Address("SQL01/MSSQLSERVER")); got != "silent" {
+	if got := knock(t, f.Address("SQL01/MSSQLSERVER"), "silent"); got != "silent" {
 		t.Errorf("SQL Server %s, want it silent", got)
 	}
 }
 
 // TestAGuestClusterFromOutside: the virtual server's address leads to the guest that owns it.
 func TestAGuestClusterFromOutside(t *testing.T) {
-	t.Parallel()
-	f := startFaultyAs(t, func(s model.Spec) model.Spec {
-		s.Profile.GuestFailover, s.Profile.ServiceStart, s.Profile.Shortened = 200*time.Millisecond, 200*time.Millisecond, 16
-		return s.GuestClustered()
+	virtual.Test(t, func(t *testing.T) {
+		f := startFaultyAs(t, func(s model.Spec) model.Spec {
+			s.Profile.GuestFailover, s.Profile.ServiceStart, s.Profile.Shortened = 200*time.Millisecond, 200*time.Millisecond, 16
+			return s.GuestClustered()
+		})
+		owner := func() string {
+			db := f.sql("SQL01/MSSQLSERVER")
+			defer db.Close()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			var clustered int
+			var machine, name string
+			const names = "select serverproperty('IsClustered'), serverproperty('MachineName')"
+			if err := db.QueryRowContext(ctx, names).Scan(&clustered, &machine); err != nil {
+				return err.Error()
+			}
+			if err := db.QueryRowContext(ctx, "select NodeName from sys.dm_os_cluster_nodes where is_current_owner = 1").Scan(&name); err != nil {
+				return err.Error()
+			}
+			return fmt.Sprint(clustered, " ", machine, " ", name)
+		}
+		await := func(when, want string) {
+			t.Helper()
+			got := owner()
+			for until := time.Now().Add(20 * time.Second); got != want && time.Now().Before(until); got = owner() {
+				time.Sleep(100 * time.Millisecond)
+			}
+			if got != want {
+				t.Errorf("%s: %q, want %q", when, got, want)
+			}
+		}
+		await("before", "1 SQL01-CL1 SQL01")
+		f.inject(model.Request{Fault: model.ServiceCrash, VM: "SQL01"})
+		await("after the failover", "1 SQL01-CL1 SQL01B")
+		if c := f.Counters().VMs["SQL01"]; len(c.FailoversByCluster) != 1 {
+			t.Errorf("failovers %+v, want one", c.FailoversByCluster)
+		}
+		if g := f.State().GuestClusters; len(g) != 5 || g[0].Owner != "SQL01B" {
+			t.Errorf("the control says %+v", g)
+		}
+		for _, i := range f.State().Instances {
+			if strings.HasSuffix(i.VM, "B") {
+				t.Errorf("%s has an instance of its own: %+v", i.VM, i)
+			}
+		}
 	})
-	owner := func() string {
-		db := f.sql("SQL01/MSSQLSERVER")
-		defer db.Close()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		var clustered int
-		var machine, name string
-		const names = "select serverproperty('IsClustered'), serverproperty('MachineName')"
-		if err := db.QueryRowContext(ctx, names).Scan(&clustered, &machine); err != nil {
-			return err.Error()
-		}
-		if err := db.QueryRowContext(ctx, "select NodeName from sys.dm_os_cluster_nodes where is_current_owner = 1").Scan(&name); err != nil {
-			return err.Error()
-		}
-		return fmt.Sprint(clustered, " ", machine, " ", name)
-	}
-	await := func(when, want string) {
-		t.Helper()
-		got := owner()
-		for until := time.Now().Add(20 * time.Second); got != want && time.Now().Before(until); got = owner() {
-		}
-		if got != want {
-			t.Errorf("%s: %q, want %q", when, got, want)
-		}
-	}
-	await("before", "1 SQL01-CL1 SQL01")
-	f.inject(model.Request{Fault: model.ServiceCrash, VM: "SQL01"})
-	await("after the failover", "1 SQL01-CL1 SQL01B")
-	if c := f.Counters().VMs["SQL01"]; len(c.FailoversByCluster) != 1 {
-		t.Errorf("failovers %+v, want one", c.FailoversByCluster)
-	}
-	if g := f.State().GuestClusters; len(g) != 5 || g[0].Owner != "SQL01B" {
-		t.Errorf("the control says %+v", g)
-	}
-	for _, i := range f.State().Instances {
-		if strings.HasSuffix(i.VM, "B") {
-			t.Errorf("%s has an instance of its own: %+v", i.VM, i)
-		}
-	}
 }
 
 // TestWritesWaitForTheBackupsSnapshot: reads do not, and what waited is done when the snapshot is.
 func TestWritesWaitForTheBackupsSnapshot(t *testing.T) {
-	t.Parallel()
-	f := startFaulty(t)
-	db := f.sql("SQL01/MSSQLSERVER")
-	if _, err := db.ExecContext(t.Context(), "create table sales.dbo.frozen (n int primary key)"); err != nil {
-		t.Fatal(err)
-	}
-	in, err := f.Inject(model.Request{Fault: model.BackupFreeze, VM: "SQL01"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	written := make(chan error, 1)
-	go func() {
-		_, err := db.ExecContext(t.Context(), "insert into sales.dbo.frozen values (1)")
-		written <- err
-	}()
-	var name string
-	if err := db.QueryRowContext(t.Context(), "select name from sys.databases").Scan(&name); err != nil {
-		t.Errorf("a read while writes are frozen: %v", err)
-	}
-	select {
-	case err := <-written:
-		t.Errorf("a write was not held: %v", err)
-	case <-time.After(200 * time.Millisecond):
-	}
-	f.Heal(in.ID)
-	if err := <-written; err != nil {
-		t.Errorf("the write that waited: %v", err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		f := startFaulty(t)
+		db := f.sql("SQL01/MSSQLSERVER")
+		if _, err := db.ExecContext(t.Context(), "create table sales.dbo.frozen (n int primary key)"); err != nil {
+			t.Fatal(err)
+		}
+		in, err := f.Inject(model.Request{Fault: model.BackupFreeze, VM: "SQL01"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		written := make(chan error, 1)
+		go func() {
+			_, err := db.ExecContext(t.Context(), "insert into sales.dbo.frozen values (1)")
+			written <- err
+		}()
+		var name string
+		if err := db.QueryRowContext(t.Context(), "select name from sys.databases").Scan(&name); err != nil {
+			t.Errorf("a read while writes are frozen: %v", err)
+		}
+		select {
+		case err := <-written:
+			t.Errorf("a write was not held: %v", err)
+		case <-time.After(200 * time.Millisecond):
+		}
+		f.Heal(in.ID)
+		if err := <-written; err != nil {
+			t.Errorf("the write that waited: %v", err)
+		}
+	})
 }
 
 // TestWhyAServiceDidNotStart reads a guest's events with all conditions of the product: the lab has to know their properties.

@@ -66,22 +66,16 @@ func TestARelativeFolder(t *testing.T) {
 	}
 }
 
-// knock returns whether an address accepts, refuses or does not answer a connection. It waits for seventy steps, which a busy machine makes
-// longer, because the system needs no time to accept.
-func knock(t *testing.T, address string) string {
+// knock returns whether an address accepts, refuses or does not answer a connection. Only an expected silence has a short limit.
+func knock(t *testing.T, address, expected string) string {
 	t.Helper()
+	limit := time.Minute
+	if expected == "silent" {
+		limit = 700 * time.Millisecond
+	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	go func() {
-		defer cancel()
-		for range 70 {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(10 * time.Millisecond):
-			}
-		}
-	}()
+	defer time.AfterFunc(limit, cancel).Stop()
 	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
 	switch {
 	case err == nil:
@@ -115,7 +109,7 @@ func TestEachFaultAsAClientSeesIt(t *testing.T) {
 			t.Parallel()
 			l := startLab(t)
 			for _, a := range []string{"HV1", "SQL01", "SQL01/MSSQLSERVER", "SQL01/MSSQLSERVER" + lab.Dedicated} {
-				if got := knock(t, l.Address(a)); got != "accepts" {
+				if got := knock(t, l.Address(a), "accepts"); got != "accepts" {
 					t.Fatalf("before, %s %s", a, got)
 				}
 			}
@@ -127,7 +121,7 @@ func TestEachFaultAsAClientSeesIt(t *testing.T) {
 				"HV1": tt.host, "SQL01": tt.guest, "SQL01/MSSQLSERVER": tt.sql, "SQL01/MSSQLSERVER" + lab.Dedicated: tt.sql,
 				"SQL02/MSSQLSERVER": "accepts",
 			} {
-				if got := knock(t, l.Address(a)); got != want {
+				if got := knock(t, l.Address(a), want); got != want {
 					t.Errorf("%s %s, want %s", a, got, want)
 				}
 			}

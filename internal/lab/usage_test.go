@@ -16,13 +16,14 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/meter"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // startSized starts a lab with twelve VMs, of which HV1 has six, and NTLM over HTTP.
 func startSized(t *testing.T) *lab.Lab {
 	t.Helper()
 	l, err := lab.Start(lab.Options{
-		Spec: model.Default(model.Quick()).Sized(12, 2), Dir: t.TempDir(), Logger: log.NewNopLogger(), Scheme: config.NTLM, WinRM: config.HTTP,
+		Spec: model.Default(model.Quick()).Sized(12, 2), Dir: t.TempDir(), Logger: log.NewNopLogger(), Memory: virtual.Network(), Scheme: config.NTLM, WinRM: config.HTTP,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -111,31 +112,32 @@ func TestUsageShowsAnAccountApartFromItsTwin(t *testing.T) {
 }
 
 func TestDelaysChangeWhileTheLabRuns(t *testing.T) {
-	t.Parallel()
-	l := startSized(t)
-	c := winRM(t, l, "SQL01", "READER", "")
-	query := func(limit time.Duration) error {
-		ctx, cancel := context.WithTimeout(t.Context(), limit)
-		defer cancel()
-		_, err := c.All(ctx, "root/cimv2", "SELECT Name FROM Win32_ComputerSystem")
-		return err
-	}
-	for _, delays := range []string{"query=1h", "request=1h"} {
-		if code, body := servetest.Request(t, "PUT", l.ControlURL()+"/delays", delays+"\n"); code != http.StatusNoContent {
-			t.Fatalf("PUT /delays %s = %d %s", delays, code, body)
+	virtual.Test(t, func(t *testing.T) {
+		l := startSized(t)
+		c := winRM(t, l, "SQL01", "READER", "")
+		query := func(limit time.Duration) error {
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			defer cancel()
+			_, err := c.All(ctx, "root/cimv2", "SELECT Name FROM Win32_ComputerSystem")
+			return err
 		}
-		if err := query(100 * time.Millisecond); !errors.Is(err, context.DeadlineExceeded) && wsman.Reason(err) != "timeout" {
-			t.Errorf("a query with %s = %v, want a time-out", delays, err)
+		for _, delays := range []string{"query=1h", "request=1h"} {
+			if code, body := servetest.Request(t, "PUT", l.ControlURL()+"/delays", delays+"\n"); code != http.StatusNoContent {
+				t.Fatalf("PUT /delays %s = %d %s", delays, code, body)
+			}
+			if err := query(100 * time.Millisecond); !errors.Is(err, context.DeadlineExceeded) && wsman.Reason(err) != "timeout" {
+				t.Errorf("a query with %s = %v, want a time-out", delays, err)
+			}
+			l.SetDelays(meter.Instant())
+			if err := query(time.Minute); err != nil {
+				t.Errorf("a query after %s: %v", delays, err)
+			}
 		}
-		l.SetDelays(meter.Instant())
-		if err := query(time.Minute); err != nil {
-			t.Errorf("a query after %s: %v", delays, err)
+		if got := l.Usage().Sum(meter.Key{Kind: meter.WMI}); got.Abandoned > 2 || got.Requests-got.Abandoned != 2 {
+			t.Errorf("%+v, want two answered requests and at most two abandoned ones", got)
 		}
-	}
-	if got := l.Usage().Sum(meter.Key{Kind: meter.WMI}); got.Abandoned > 2 || got.Requests-got.Abandoned != 2 {
-		t.Errorf("%+v, want two answered requests and at most two abandoned ones", got)
-	}
-	if code, body := servetest.Request(t, "PUT", l.ControlURL()+"/delays", "fast"); code != 400 || !strings.Contains(body, meter.Syntax) {
-		t.Errorf("PUT /delays fast = %d %s, want 400 and the syntax", code, body)
-	}
+		if code, body := servetest.Request(t, "PUT", l.ControlURL()+"/delays", "fast"); code != 400 || !strings.Contains(body, meter.Syntax) {
+			t.Errorf("PUT /delays fast = %d %s, want 400 and the syntax", code, body)
+		}
+	})
 }

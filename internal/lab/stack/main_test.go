@@ -5,9 +5,8 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"sync"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 )
@@ -23,7 +22,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// act is a program: it says what it is and serves READY a while after the first request, or ends.
+// act is a program: it says what it is and serves READY, or ends. The slow one is ready only after GET /release.
 func act(role string) {
 	fmt.Println("this is", role)
 	switch role {
@@ -33,10 +32,11 @@ func act(role string) {
 	case "stubborn":
 		signal.Ignore(os.Interrupt)
 	}
-	asked := sync.OnceValue(time.Now)
+	var released atomic.Bool
 	mux := http.NewServeMux()
+	mux.HandleFunc("GET /release", func(http.ResponseWriter, *http.Request) { released.Store(true) })
 	mux.HandleFunc("GET /-/ready", func(w http.ResponseWriter, _ *http.Request) {
-		if time.Since(asked()) < 2500*time.Millisecond && role == "slow" {
+		if role == "slow" && !released.Load() {
 			http.Error(w, "not ready:\n- hold_off ends in 2s", http.StatusServiceUnavailable)
 		}
 	})

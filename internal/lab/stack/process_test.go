@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/lab/freeport"
+	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
 )
 
 func startActor(t *testing.T, role string) (p *Process, url string) {
@@ -34,25 +35,36 @@ func startActor(t *testing.T, role string) (p *Process, url string) {
 	return p, "http://" + at[0]
 }
 
+// writer is called with all that is written.
+type writer func(string)
+
+func (w writer) Write(p []byte) (int, error) {
+	w(string(p))
+	return len(p), nil
+}
+
 func TestAProgramIsWaitedForAndStopped(t *testing.T) {
 	t.Parallel()
 	p, url := startActor(t, "slow")
-	var out bytes.Buffer
-	if err := p.WaitReady(t.Context(), &out, url+"/-/ready"); err != nil {
-		t.Fatal(err)
+	const want = "waiting for slow: hold_off ends in 2s"
+	out := writer(func(line string) {
+		if strings.Contains(line, want) {
+			servetest.Request(t, "GET", url+"/release", "")
+		}
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if err := p.WaitReady(ctx, out, url+"/-/ready"); err != nil {
+		t.Fatalf("the wait did not print %q: %v", want, err)
 	}
-	if want := "waiting for slow: hold_off ends in 2s"; !strings.Contains(out.String(), want) {
-		t.Errorf("a wait of 2.5 s said %q, want %q", out.String(), want)
-	}
-	began := time.Now()
 	p.Stop()
 	select {
 	case <-p.Done():
 	default:
 		t.Error("Stop returned before the program had ended")
 	}
-	if d := time.Since(began); d > stopGrace {
-		t.Errorf("the program was killed after %s", d)
+	if state := p.cmd.ProcessState.String(); state == "signal: killed" {
+		t.Errorf("the program ended by %s, want an interrupt", state)
 	}
 	p.Stop() // twice does no harm
 }
