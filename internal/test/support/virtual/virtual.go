@@ -12,7 +12,6 @@
 package virtual
 
 import (
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"runtime"
@@ -23,6 +22,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/lab/wire"
+	"github.com/hypervigil/hypervigil/internal/test/support/offline"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
 )
 
@@ -45,10 +45,7 @@ func Test(t *testing.T, test func(*testing.T)) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	t.Setenv("GODEBUG", "tlsmlkem=0") // ML-KEM is a third of the cost of a handshake
 
-	defer func(r *net.Resolver) { net.DefaultResolver = r }(net.DefaultResolver)
-	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: (&wire.Memory{}).DialContext}
-	// The first look-up makes a channel of the package net, which must not belong to a bubble.
-	_, _ = net.DefaultResolver.LookupHost(t.Context(), "lab.invalid")
+	defer offline.Resolve(nil)()
 
 	network := &wire.Memory{TCPInfo: true}
 	current.Store(network)
