@@ -10,12 +10,11 @@ import (
 
 // TestKerberos asks a real KDC. Each error has its own cause and fix.
 func TestKerberos(t *testing.T) {
-	t.Parallel()
 	realm := kdctest.Start(t)
-	s := startAs(t, lab.Options{Scheme: config.Kerberos, Kerberos: &lab.Kerberos{
+	o := lab.Options{Scheme: config.Kerberos, Kerberos: &lab.Kerberos{
 		Realm: realm.Name, ConfigFile: realm.Config, Services: realm.Keytab(lab.ServiceWinRM, lab.ServiceSQL),
 		Accounts: realm.Keytab(lab.Accounts()...),
-	}})
+	}}
 	for name, tt := range map[string]misconfiguration{
 		"healthy": {},
 		"wrong password": {
@@ -42,21 +41,26 @@ func TestKerberos(t *testing.T) {
 			want:   []string{"error name: Active Directory does not know the service principal name (SPN)*| hv-lab/SQL01/MSSQLSERVER |*setspn -S"},
 		},
 	} {
-		t.Run(name, func(t *testing.T) { tt.check(t, s) })
+		t.Run(name, func(t *testing.T) { tt.checkIn(t, realm, o) })
 	}
 }
 
 // TestOwnAccount checks a configuration without credentials.
 func TestOwnAccount(t *testing.T) {
-	t.Parallel()
 	realm := kdctest.Start(t)
-	s := startAs(t, lab.Options{Scheme: config.Integrated, Kerberos: &lab.Kerberos{
+	o := lab.Options{Scheme: config.Integrated, Kerberos: &lab.Kerberos{
 		Realm: realm.Name, ConfigFile: realm.Config, Services: realm.Keytab(lab.ServiceWinRM, lab.ServiceSQL),
-	}})
+	}}
 	misconfiguration{want: []string{
 		"error account: There is no login that Hypervigil could use. | credential integrated |*Log in:\nkinit -c " + realm.Cache() + " ACCOUNT@REALM",
-	}}.check(t, s)
+	}}.checkIn(t, realm, o)
 	realm.Add(lab.Administrator, "secret")
 	realm.Login(lab.Administrator, "secret", "1h")
-	misconfiguration{}.check(t, s)
+	misconfiguration{}.checkIn(t, realm, o)
+}
+
+// checkIn is check with a new lab in a realm.
+func (m misconfiguration) checkIn(t *testing.T, realm *kdctest.Realm, o lab.Options) {
+	t.Helper()
+	realm.InVirtualTime(t, func(t *testing.T) { m.check(t, startAs(t, o)) })
 }

@@ -11,9 +11,9 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/go-kit/log"
 
@@ -22,43 +22,45 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/test/support/kdctest"
 	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 
 // TestCheckupWithoutAnyFile runs the command of docs/start/checkup.md: an administrator who has run kinit names a node, and nothing else.
 func TestCheckupWithoutAnyFile(t *testing.T) {
-	realm, names := joined(t, "")
+	realm, o := newDomain(t, "")
 	t.Setenv("KRB5_CONFIG", realm.Config)
 	t.Setenv("KRB5CCNAME", "FILE:"+realm.Cache())
 	ostest.CacheDir(t)
-	resolve(t, names)
+	realm.InVirtualTime(t, func(t *testing.T) {
+		resolve(t, join(t, o))
 
-	var stdout, stderr bytes.Buffer
-	began, file := time.Now(), filepath.Join(t.TempDir(), "hypervigil.yml")
-	code := ctl.Run(t.Context(), append(printedCheckup(t), "--save", file), &stdout, &stderr)
-	t.Logf("everything after %s", time.Since(began).Round(100*time.Millisecond))
-	if out := stdout.String(); code != 0 || !healthy(out) {
-		t.Errorf("a healthy cluster: %d, %s\n%s", code, out, stderr.String())
-	}
-
-	// The services have no ticket. The line that --save advises gives each of their logins a keytab.
-	saved, err := os.ReadFile(file)
-	if err != nil || !strings.Contains(stderr.String(), config.IntegratedAccountWithKeytab) ||
-		!strings.Contains(string(saved), "# "+config.IntegratedAccountWithKeytab) { // discover writes the same file, and prints no advice
-		t.Fatalf("--save: %v, and no advice for the services in:\n%s", err, &stderr)
-	}
-	byHand := "clusters: [{name: c, winrm: http, nodes: [{name: n, addresses: [hv1]}]}]\n"
-	for _, text := range []string{string(saved), byHand} {
-		c, err := config.Parse(file, []byte(text+config.IntegratedAccountWithKeytab))
-		if err != nil {
-			t.Fatal(err)
+		var stdout, stderr bytes.Buffer
+		file := filepath.Join(t.TempDir(), "hypervigil.yml")
+		code := ctl.Run(t.Context(), append(printedCheckup(t), "--save", file), &stdout, &stderr)
+		if out := stdout.String(); code != 0 || !healthy(out) {
+			t.Errorf("a healthy cluster: %d, %s\n%s", code, out, stderr.String())
 		}
-		for name, use := range c.ReceiverCredentials() {
-			if c.Credentials[name].KeytabFile == "" {
-				t.Errorf("%s has no keytab", use)
+
+		// The services have no ticket. The line that --save advises gives each of their logins a keytab.
+		saved, err := os.ReadFile(file)
+		if err != nil || !strings.Contains(stderr.String(), config.IntegratedAccountWithKeytab) ||
+			!strings.Contains(string(saved), "# "+config.IntegratedAccountWithKeytab) { // discover writes the same file, and prints no advice
+			t.Fatalf("--save: %v, and no advice for the services in:\n%s", err, &stderr)
+		}
+		byHand := "clusters: [{name: c, winrm: http, nodes: [{name: n, addresses: [hv1]}]}]\n"
+		for _, text := range []string{string(saved), byHand} {
+			c, err := config.Parse(file, []byte(text+config.IntegratedAccountWithKeytab))
+			if err != nil {
+				t.Fatal(err)
+			}
+			for name, use := range c.ReceiverCredentials() {
+				if c.Credentials[name].KeytabFile == "" {
+					t.Errorf("%s has no keytab", use)
+				}
 			}
 		}
-	}
+	})
 }
 
 // printedCheckup returns the arguments of the one command that the start page shows, with a node of the lab.
@@ -88,15 +90,20 @@ func full(machine string) string { return strings.ToLower(machine) + "." + model
 // Server in the VM unnamed has no service principal name.
 func joined(t *testing.T, unnamed string) (realm *kdctest.Realm, names map[string]netip.Addr) {
 	t.Helper()
-	realm = kdctest.Start(t)
+	realm, o := newDomain(t, unnamed)
+	return realm, join(t, o)
+}
+
+// newDomain returns the realm of joined, and the options of its lab.
+func newDomain(t *testing.T, unnamed string) (*kdctest.Realm, lab.Options) {
+	t.Helper()
+	realm := kdctest.Start(t)
 	realm.Add(lab.Administrator, "secret")
 	realm.Login(lab.Administrator, "secret", "1h")
 	spec := model.Default(model.Quick()).In(model.Eras()[1])
 	spec.Stealth = true
-	var machines, services []string
-	machines = append(machines, spec.Nodes...)
+	var services []string
 	for _, vm := range spec.VMs {
-		machines = append(machines, vm.Name)
 		for _, instance := range vm.Instances { // as SQL Server registers itself
 			if instance == config.DefaultInstance {
 				instance = "1433"
@@ -106,22 +113,37 @@ func joined(t *testing.T, unnamed string) (realm *kdctest.Realm, names map[strin
 			}
 		}
 	}
-	for _, m := range machines {
+	for _, m := range machinesOf(spec) {
 		services = append(services, "HTTP/"+full(m))
 	}
 	o := lab.Options{Spec: spec, Dir: t.TempDir(), Logger: log.NewNopLogger()}.AsInstalled()
 	o.Scheme, o.Kerberos = config.Integrated, &lab.Kerberos{Realm: realm.Name, ConfigFile: realm.Config, Services: realm.Keytab(services...)}
 	o.Kerberos.Password = "secret"
+	return realm, o
+}
+
+func machinesOf(spec model.Spec) []string {
+	machines := slices.Clone(spec.Nodes)
+	for _, vm := range spec.VMs {
+		machines = append(machines, vm.Name)
+	}
+	return machines
+}
+
+// join starts the lab of newDomain, and returns the names of its machines.
+func join(t *testing.T, o lab.Options) (names map[string]netip.Addr) {
+	t.Helper()
+	o.Memory = virtual.Network()
 	l, err := lab.Start(o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = l.Close() })
 	names = map[string]netip.Addr{}
-	for _, m := range machines {
+	for _, m := range machinesOf(o.Spec) {
 		names[full(m)] = netip.MustParseAddrPort(l.Address(m)).Addr()
 	}
-	return realm, names
+	return names
 }
 
 // resolve lets this process know only these names until the test ends, which must not be parallel.
