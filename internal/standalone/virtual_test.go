@@ -143,6 +143,7 @@ func (s site) play(t *testing.T, story func(*virtual)) {
 	}
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // its goroutines take turns, and to wake a thread for each costs more than the work
 	ostest.ConfigDir(t)                             // without a connection file
+	ostest.CacheDir(t)                              // commands record rejected passwords there
 	t.Setenv("GODEBUG", "tlsmlkem=0")               // each probe has a handshake, and ML-KEM is a third of its cost
 	// No name has an address. The first look-up makes a channel of the package net, which must not belong to a bubble.
 	defer func(r *net.Resolver) { net.DefaultResolver = r }(net.DefaultResolver)
