@@ -4,10 +4,6 @@ package ctl_test
 
 import (
 	"bytes"
-	"context"
-	"encoding/binary"
-	"io"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -21,6 +17,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/test/support/kdctest"
+	"github.com/hypervigil/hypervigil/internal/test/support/offline"
 	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
@@ -33,7 +30,7 @@ func TestCheckupWithoutAnyFile(t *testing.T) {
 	t.Setenv("KRB5CCNAME", "FILE:"+realm.Cache())
 	ostest.CacheDir(t)
 	realm.InVirtualTime(t, func(t *testing.T) {
-		resolve(t, join(t, o))
+		defer offline.Resolve(join(t, o))()
 
 		var stdout, stderr bytes.Buffer
 		file := filepath.Join(t.TempDir(), "hypervigil.yml")
@@ -144,48 +141,4 @@ func join(t *testing.T, o lab.Options) (names map[string]netip.Addr) {
 		names[full(m)] = netip.MustParseAddrPort(l.Address(m)).Addr()
 	}
 	return names
-}
-
-// resolve lets this process know only these names until the test ends, which must not be parallel.
-func resolve(t *testing.T, names map[string]netip.Addr) {
-	t.Helper()
-	before := net.DefaultResolver
-	t.Cleanup(func() { net.DefaultResolver = before })
-	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
-		client, server := net.Pipe()
-		go func() {
-			defer server.Close()
-			var size uint16
-			if binary.Read(server, binary.BigEndian, &size) != nil {
-				return
-			}
-			question := make([]byte, size)
-			if _, err := io.ReadFull(server, question); err != nil {
-				return
-			}
-			answer := dnsAnswer(question, names)
-			_, _ = server.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(answer))), answer...)) // the client may be gone
-		}()
-		return client, nil
-	}}
-}
-
-// dnsAnswer answers a question of Go's resolver (RFC 1035, 4.1).
-func dnsAnswer(question []byte, names map[string]netip.Addr) []byte {
-	const header, typeA, noSuchName = 12, 1, 3
-	var labels []string
-	at := header
-	for ; question[at] != 0; at += 1 + int(question[at]) {
-		labels = append(labels, string(question[at+1:at+1+int(question[at])]))
-	}
-	answer := bytes.Clone(question[:at+5])                       // to the end of type and class
-	copy(answer[2:], []byte{0x85, 0x80, 0, 1, 0, 0, 0, 0, 0, 0}) // an authoritative answer with one question and no record
-	switch address, known := names[strings.ToLower(strings.Join(labels, "."))]; {
-	case !known:
-		answer[3] |= noSuchName
-	case binary.BigEndian.Uint16(question[at+1:]) == typeA:
-		answer[7] = 1
-		answer = append(append(answer, 0xC0, header, 0, typeA, 0, 1, 0, 0, 0, 60, 0, 4), address.AsSlice()...)
-	}
-	return answer
 }
