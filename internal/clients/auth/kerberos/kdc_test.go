@@ -16,11 +16,13 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/lab/wire"
 	"github.com/hypervigil/hypervigil/internal/test/support/kdctest"
+	"github.com/hypervigil/hypervigil/internal/test/support/offline"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
 	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 func TestMain(m *testing.M) {
+	offline.Resolve(nil)
 	// gokrb5's service side keeps a replay cache that runs for ever.
 	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("time.Sleep"))
 }
