@@ -39,7 +39,7 @@ func main() {
 	layer := lab.RunsOnFlag(faults)
 	changes := app.Command("changes", "List the changes that you can make to the site (POST /changes of the control address).")
 
-	demo := app.Command("demo", "Start everything, kill a SQL Server, and show how it recovers.")
+	demo := app.Command("demo", "Start everything, make a SQL Server hang, cut a host's network, and show both recoveries.")
 	options := experiment.DemoFlags(demo)
 
 	measure := app.Command("drill", "Cause faults, measure the recovery, and compare it with what is expected and with 2010.")

@@ -5,15 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
 
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/lab/neighbours"
 	"github.com/hypervigil/hypervigil/internal/lab/stack"
 	"github.com/hypervigil/hypervigil/internal/setup/drill"
 )
@@ -24,6 +27,10 @@ const (
 	envFile    = "env"
 	stageFile  = "stage.log" // what was started
 )
+
+// patience is how long the demo waits for the end of an incident, and then for its mail. It only ends a demo that is stuck. On a
+// busy machine, late answers can look like a storm, after which Hypervigil waits for 5 min.
+const patience = 10 * time.Minute
 
 // DemoOptions are the flags of the demo.
 type DemoOptions struct {
@@ -48,8 +55,8 @@ func demoFaults() []string {
 func DemoFlags(c *kingpin.CmdClause) *DemoOptions {
 	o := &DemoOptions{}
 	c.Flag("fault", "Fault of SQL01: "+strings.Join(demoFaults(), ", ")+
-		". Or of another Windows service: "+strings.Join(serviceFaults(), ", ")+". The default is "+model.ServiceCrash+
-		" of SQL02, and then "+model.LANBoard+". With --keep 1 it can be any fault of the lab, and the default is none.").
+		". Or of another Windows service: "+strings.Join(serviceFaults(), ", ")+". The default is "+model.SQLHang+
+		" of SQL02, together with "+model.LANBoard+". With --keep 1 it can be any fault of the lab, and the default is none.").
 		Envar("FAULT").StringVar(&o.Fault)
 	c.Flag("policy", "heal-clean-stop also starts a SQL Server that was stopped on purpose.").Envar("POLICY").StringVar(&o.Policy)
 	c.Flag("keep", "1: keep everything running until Ctrl-C, and report the faults that you cause.").Envar("KEEP").StringVar(&o.Keep)
@@ -123,8 +130,18 @@ func (o DemoOptions) Run(ctx context.Context, out io.Writer) (err error) {
 	defer progress.Close()
 	fmt.Fprintf(out, "Starting Hypervigil and a simulated Hyper-V cluster with %d hosts and %d VMs …\n", len(p.spec.Nodes), len(p.spec.VMs))
 	stage := stack.Options{Dir: o.Dir, Programs: programs, Out: progress, Spec: p.spec, Policy: p.policy, Delays: delays}
+	var mail *neighbours.MailServer
 	if o.Keep == "1" {
-		stage.Charts, stage.Past = true, simulatedMonth(p.spec)
+		stage.Charts = true
+		stage.Past = simulatedMonth(p.spec)
+	} else {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return fmt.Errorf("start the mail server: %w", err)
+		}
+		mail = neighbours.StartMail(listener, neighbours.MailOptions{})
+		defer mail.Close()
+		stage.Smarthost = mail.Address
 	}
 	s, err := stack.Start(ctx, stage)
 	if err != nil {
@@ -144,7 +161,7 @@ func (o DemoOptions) Run(ctx context.Context, out io.Writer) (err error) {
 	if o.Keep == "1" {
 		return keep(running, s, o.first(), o.Dir, out)
 	}
-	return interrupted(ctx, p.play(running, s, filepath.Join(o.Dir, reportFile), out))
+	return interrupted(ctx, p.play(running, s, mail, filepath.Join(o.Dir, reportFile), out))
 }
 
 // interrupted makes an error that only says that someone pressed Ctrl-C a plain one.
@@ -169,33 +186,62 @@ func alone(ctx context.Context, env string) error {
 	return nil
 }
 
-// play plays the acts, and reports them at path. The error says how one differs from what was expected.
-func (p plot) play(ctx context.Context, s *stack.Stage, path string, out io.Writer) error {
+// play plays the acts at the same time, prints them one after the other, and reports them at path. The error says how one differs from
+// what was expected.
+func (p plot) play(ctx context.Context, s *stack.Stage, mail *neighbours.MailServer, path string, out io.Writer) error {
 	overridden, err := ofStage(s)
 	if err != nil {
 		return err
 	}
 	r := drill.Report{Parameters: append(parametersOf([]setting{{Era: drill.EraToday, Profile: p.spec.Profile}}), overridden...)}
-	for n, a := range p.acts {
-		fault, victim, expected := a.summary()
+	var acts sync.WaitGroup
+	defer acts.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var stories []*story
+	for _, a := range p.acts {
+		st := newStory(a.summary(), s.Lab.With)
+		stories = append(stories, st)
+		acts.Go(func() { st.play(ctx, a, s) })
+	}
+	for n, st := range stories {
 		fmt.Fprintln(out)
-		paragraph(out, fmt.Sprintf("Fault %d of %d: ", n+1, len(p.acts)), fault+".")
-		paragraph(out, "  Expected: ", expectation(expected, victim)+".")
-		story := newStory(out, expected)
-		trial, err := a.run(ctx, s, story.add)
-		if err != nil {
-			return err
+		paragraph(out, heading(n, len(stories)), st.fault)
+		for line := range st.lines {
+			paragraph(out, line.prefix, line.text)
 		}
-		story.end(trial)
-		r.Trials = append(r.Trials, trial)
+		if st.err != nil {
+			return st.err
+		}
+		r.Trials = append(r.Trials, st.trial)
 		if err := r.Write(path); err != nil {
 			return err
 		}
-		if len(trial.Failures) > 0 {
-			return fmt.Errorf("%w: %s; %s has the details", ErrDiffers, strings.Join(trial.Failures, "; "), path)
+		if len(st.trial.Failures) > 0 {
+			return fmt.Errorf("%w: %s; %s has the details", ErrDiffers, strings.Join(st.trial.Failures, "; "), path)
+		}
+		if st.trial.Acts != drill.ByHypervigil {
+			continue
+		}
+		if err := printMail(ctx, out, st.trial, mail.Mailbox); err != nil {
+			return err
 		}
 	}
 	fmt.Fprintf(out, "\nThe demo shortens boots and some waits. %s lists them, and every safety check.\n", path)
+	if len(p.acts) > 1 {
+		fmt.Fprint(out, "To see a crash: make demo FAULT=service-crash. ")
+	}
 	fmt.Fprintln(out, "To open the console and cause faults yourself: make demo KEEP=1")
 	return nil
+}
+
+// heading introduces the fault with the index n.
+func heading(n, total int) string {
+	switch {
+	case total == 1:
+		return "Fault: "
+	case n == 0:
+		return fmt.Sprintf("Fault 1 of %d: ", total)
+	}
+	return fmt.Sprintf("Fault %d of %d, at the same time: ", n+1, total)
 }

@@ -8,17 +8,26 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/lab/stack"
-	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 	"github.com/hypervigil/hypervigil/internal/setup/drill"
 )
 
 // act is one fault of a demo.
 type act interface {
-	// summary says what breaks, what is lost by that, and what has to follow.
-	summary() (fault, victim string, expected drill.Row)
+	summary() summary
 	// run causes the fault and follows it. The trial's failures say how it differs from what was expected.
 	run(ctx context.Context, s *stack.Stage, each func(drill.Moment)) (drill.Trial, error)
 }
+
+// summary has the sentences of an act that do not depend on how it goes.
+type summary struct {
+	vm    string
+	fault string
+	// confirmation is printed when Hypervigil decides to act. It names only what the safety checks demand for this fault.
+	confirmation string
+}
+
+// plainConfirmation fits every fault.
+const plainConfirmation = "Hypervigil has confirmed the fault, and all safety checks pass."
 
 // plot is what a demo plays, and on which cluster.
 type plot struct {
@@ -52,15 +61,22 @@ func (o DemoOptions) plot() (plot, error) {
 	return p, nil
 }
 
-// twoActs is a crash, and then a fault that only a move cures. They hit different VMs, because each VM has a cool-down after an action.
+// twoActs is a hang, and a fault that only a move cures. They hit different hosts, and begin together: one after the other would take
+// a minute longer.
 func twoActs() (plot, error) {
-	crash, err := settingOf(model.ServiceCrash, "")
+	hang, err := settingOf(model.SQLHang, "")
 	if err != nil {
 		return plot{}, err
 	}
-	crash.Scenario.Victim.VM, crash.Expected.Because = "SQL02", "it has crashed, and the cluster does not notice that"
-	p, err := plotOf(settingOf(model.LANBoard, ""))
-	p.acts = slices.Insert(p.acts, 0, act(crash))
+	network, err := settingOf(model.LANBoard, "")
+	if err != nil {
+		return plot{}, err
+	}
+	hang.Scenario.Victim.VM = "SQL02"
+	hang.otherVictim = network.Scenario.Victim.VM
+	network.otherVictim = hang.Scenario.Victim.VM
+	p, err := plotOf(network, nil)
+	p.acts = []act{hang, network}
 	return p, err
 }
 
@@ -102,28 +118,45 @@ func settingOf(fault, policy string) (setting, error) {
 	c.Clock, c.Profile, c.Repetition = drill.RealClock, model.Quick(), 1
 	if fault == model.LANBoard {
 		c.cluster = func(s model.Spec) model.Spec { s.ProtectedNetwork = false; return s }
-		c.Scenario.Title = "the VMs of a host lose their network, so that only a move helps"
-		c.Expected.Because = "the policy allows live migration, and the cluster does not move this VM itself (Protected Network is off)"
-		c.toAnswer, c.Expected.Outcome = true, string(incident.Verifying) // the alert keeps firing for 20 s more
 	}
 	return c, nil
 }
 
-func (s setting) summary() (fault, victim string, expected drill.Row) {
-	return fmt.Sprintf("%s (%s)", s.Scenario.Title, s.Scenario.Victim.VM), "SQL Server", s.Expected.Row
+func (s setting) summary() summary {
+	vm := s.Scenario.Victim.VM
+	switch s.Scenario.Begins().Fault {
+	case model.SQLHang:
+		return summary{
+			vm: vm, fault: "SQL Server hangs in the VM " + vm + ". Its service still runs, but nobody can log in.",
+			confirmation: "Hypervigil has confirmed the hang, with its own logins and from inside the VM. All safety checks pass.",
+		}
+	case model.LANBoard:
+		return summary{
+			vm: vm, fault: "the host of " + vm + " loses the network for its VMs. Protected Network is off.",
+			confirmation: "Hypervigil has confirmed that the VM runs, and that its host has no uplink. A live migration is safe: " +
+				"the policy allows it, the cluster has quorum, and another host has storage, network and enough memory.",
+		}
+	}
+	fault := fmt.Sprintf("%s (%s).", s.Scenario.Title, vm)
+	return summary{vm: vm, fault: fault + whyNoAction(s.Expected.Row, "SQL Server"), confirmation: plainConfirmation}
 }
 
 func (s setting) run(ctx context.Context, stage *stack.Stage, each func(drill.Moment)) (drill.Trial, error) {
-	return (&course{setting: s, lab: stage.Lab, chain: &stage.Endpoints, config: stage.Config, spec: model.Default(s.Profile), each: each}).play(ctx)
+	expected := *s.Expected
+	expected.Limit = patience // the drill judges the seconds, and the demo only the outcome
+	s.Expected = &expected
+	s.patient = true
+	c := &course{setting: s, lab: stage.Lab, chain: &stage.Endpoints, config: stage.Config, spec: model.Default(s.Profile), each: each}
+	return c.play(ctx)
 }
 
-// expectation says in words how a fault of the demo ends, and why.
-func expectation(e drill.Row, victim string) string {
-	switch {
-	case e.Acts == drill.ByCluster:
-		return "the cluster recovers " + victim + ", because " + e.Because
-	case e.Acts != drill.ByHypervigil:
-		return "Hypervigil does not act, because " + e.Because
+// whyNoAction is a further sentence about a fault that Hypervigil is expected to leave alone. It is empty for other faults.
+func whyNoAction(e drill.Row, victim string) string {
+	switch e.Acts {
+	case drill.ByHypervigil:
+		return ""
+	case drill.ByCluster:
+		return " The cluster should recover " + victim + ", because " + e.Because + "."
 	}
-	return "Hypervigil recovers " + victim + ", because " + e.Because
+	return " Hypervigil should not act, because " + e.Because + "."
 }

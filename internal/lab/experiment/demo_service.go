@@ -57,9 +57,10 @@ func serviceDemoOf(fault, policy string) serviceDemo {
 	return d
 }
 
-func (d serviceDemo) summary() (fault, victim string, expected drill.Row) {
+func (d serviceDemo) summary() summary {
 	does := map[string]string{model.WebHang: "hangs", model.WebStop: "is stopped on purpose"}[d.fault.Fault]
-	return fmt.Sprintf("the service %s %s (%s)", d.fault.Instance, cmp.Or(does, "crashes"), d.fault.VM), d.fault.Instance, d.expected
+	fault := fmt.Sprintf("the service %s %s (%s).", d.fault.Instance, cmp.Or(does, "crashes"), d.fault.VM)
+	return summary{vm: d.fault.VM, fault: fault + whyNoAction(d.expected, d.fault.Instance), confirmation: plainConfirmation}
 }
 
 func (d serviceDemo) run(ctx context.Context, s *stack.Stage, each func(drill.Moment)) (drill.Trial, error) {
@@ -68,7 +69,7 @@ func (d serviceDemo) run(ctx context.Context, s *stack.Stage, each func(drill.Mo
 	if err != nil {
 		return drill.Trial{}, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, unexpectedT, fmt.Errorf("%s have passed", unexpectedT))
+	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("%s have passed", patience))
 	defer cancel()
 	trial, err := (&drill.Trialling{
 		Endpoints: s.Endpoints, Each: each, Profile: model.Quick().Name, At: time.Time(in.At),

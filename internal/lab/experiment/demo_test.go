@@ -6,18 +6,22 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/lab/neighbours"
 	"github.com/hypervigil/hypervigil/internal/lab/stack"
 	"github.com/hypervigil/hypervigil/internal/setup/drill"
 	"github.com/hypervigil/hypervigil/internal/setup/drill/drilltest"
+	"github.com/hypervigil/hypervigil/rules"
 )
 
 func TestWhatMakeHandsOnIsUnderstood(t *testing.T) {
@@ -62,12 +66,126 @@ func TestEveryFaultOfTheDemoEndsAsExpected(t *testing.T) {
 			if err != nil || c.Expected.Because == "" || c.Scenario.Victim.VM != "SQL01" || c.Scenario.Begins().Fault != fault {
 				t.Fatalf("%s, %q: %+v, %v", fault, policy, c, err)
 			}
-			if c.toAnswer { // virtual time runs to the end
-				c.toAnswer, c.Expected.Outcome = false, "healed"
-			}
 			if trial, err := new(virtual).play(c); err != nil || len(trial.Failures) > 0 {
 				t.Errorf("%s, %q: %v, %v", fault, policy, trial.Failures, err)
 			}
+		}
+	}
+}
+
+// storyText returns the lines of a story that has ended.
+func storyText(s *story) string {
+	close(s.lines)
+	var out bytes.Buffer
+	for line := range s.lines {
+		paragraph(&out, line.prefix, line.text)
+	}
+	return out.String()
+}
+
+// faulty returns a look at a cluster in which a fault has lasted for 20 s.
+func faulty(t *testing.T, spec model.Spec, r model.Request) func(func(*model.Model)) {
+	t.Helper()
+	m, err := model.New(spec, time.Now(), 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := m.Inject(r); err != nil {
+		t.Fatal(err)
+	}
+	m.Advance(m.Now().Add(20 * time.Second))
+	return func(look func(*model.Model)) { look(m) }
+}
+
+// TestTheStoryOfTheDemo plays each act of the default demo in virtual time. TestTheCommandsOfREADME in internal/ui/ctl runs the programs.
+func TestTheStoryOfTheDemo(t *testing.T) {
+	t.Parallel()
+	p, err := DemoOptions{}.plot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var text string
+	for _, a := range p.acts {
+		c := a.(setting)
+		trial, err := new(virtual).play(c)
+		if err != nil || len(trial.Failures) > 0 {
+			t.Fatalf("%s: %v, %v", c.Scenario.Name, trial.Failures, err)
+		}
+		s := newStory(a.summary(), faulty(t, p.spec, model.Request{Fault: trial.Fault, VM: trial.VM}))
+		for _, m := range trial.Timeline {
+			s.add(m)
+		}
+		s.end(trial)
+		text += s.fault + "\n" + storyText(s)
+	}
+	want := strings.Join([]string{
+		"hangs in the VM SQL02", "fires", "cluster calls SQL02 healthy", "confirmed the hang", "end process", "answers again",
+		"0 failovers", "SQL01 loses the network", "fires", "has quorum", "move SQL01", "answers again", "1 failover",
+	}, ".*")
+	if !regexp.MustCompile("(?s)"+want).MatchString(text) || regexp.MustCompile(`\bG\d`).MatchString(text) {
+		t.Errorf("want %s, and no number of a safety check:\n%s", want, text)
+	}
+	if n := strings.Count(text, "\n"); n > 16 {
+		t.Errorf("the two acts have %d lines, want at most 16:\n%s", n, text)
+	}
+}
+
+func TestTheStoryAsksTheCluster(t *testing.T) {
+	t.Parallel()
+	for fault, want := range map[string]bool{model.SQLHang: true, model.GuestHang: false, model.HostPowerOff: false} {
+		s := newStory(summary{vm: "SQL01"}, faulty(t, model.Default(model.Quick()), model.Request{Fault: fault, VM: "SQL01"}))
+		s.add(drill.Moment{Event: drill.EventAlert, Detail: "Something fires"})
+		if text := storyText(s); strings.Contains(text, "calls SQL01 healthy") != want {
+			t.Errorf("%s: want healthy = %t:\n%s", fault, want, text)
+		}
+	}
+}
+
+func TestTheDemoWaitsForTheMailAboutItsRecovery(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		mailbox := func() []neighbours.Mail {
+			all := []neighbours.Mail{
+				{At: began, Subject: "SQL01 was back.", Text: "Alert: " + rules.Healed},
+				{At: began, Subject: "SQL02 is still down.", Text: "Alert: " + rules.RecoverySlow},
+				{At: began.Add(5 * time.Minute), Subject: "SQL02 was back.", Text: "Alert: " + rules.Healed},
+			}
+			return slices.DeleteFunc(all, func(m neighbours.Mail) bool { return m.At.After(time.Now()) })
+		}
+		var out bytes.Buffer
+		trial := drill.Trial{VM: "SQL02", FaultAt: began.Format(time.RFC3339)}
+		err := printMail(t.Context(), &out, trial, mailbox)
+		if want := "  300 s  You get a mail: \"SQL02 was back.\"\n"; err != nil || out.String() != want {
+			t.Errorf("printMail = %q, %v; want %q", &out, err, want)
+		}
+		trial.VM = "SQL03"
+		if err := printMail(t.Context(), &out, trial, mailbox); err == nil {
+			t.Error("printMail = nil, although no mail came")
+		}
+	})
+}
+
+func TestOnlyTheDemoOutwaitsABlockedIncident(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		patient           bool
+		outcome, expected string
+		over              bool
+	}{
+		{true, "proposed", "healed", false},
+		{true, "refused", "healed", false},
+		{true, "refused", "refused", true},
+		{true, "escalated", "healed", true},
+		{false, "proposed", "healed", true},
+	} {
+		c := course{
+			setting:  setting{patient: tt.patient, Expected: &drill.Expected{Row: drill.Row{Outcome: tt.expected, Limit: patience}}},
+			chain:    &drill.Endpoints{},
+			observer: &observer{ended: true, known: drill.Trial{Incident: "a", Outcome: tt.outcome}},
+		}
+		if c.over(patience) != tt.over || !c.over(2*patience) {
+			t.Errorf("%+v: over = %t in time, and %t long after", tt, c.over(patience), c.over(2*patience))
 		}
 	}
 }

@@ -47,8 +47,10 @@ type setting struct {
 	measured bool
 	// toCommand ends the trial with the first command. No transactions run in it.
 	toCommand bool
-	// toAnswer ends the trial when the commands have had their effect and SQL Server answers. The incident is still open then.
-	toAnswer bool
+	// otherVictim is a VM that another trial follows at the same time. This trial ignores its incidents.
+	otherVictim string
+	// patient waits for the expected outcome. A late answer can block an incident, and Hypervigil goes on when answers are in time again.
+	patient bool
 	// On the real clock:
 	speed  rules.Speed // of Prometheus; fast where empty
 	delays string      // of WinRM and WMI, for meter.Parse; DefaultDelays where empty

@@ -43,11 +43,6 @@ func whose(m *model.Model, v *model.VM, c model.Count) string {
 	return v.Name
 }
 
-// forget leaves out an incident that may still be open, and those that it explains.
-func (a *all) forget(id string) {
-	a.incidents = slices.DeleteFunc(a.incidents, func(i incident.Incident) bool { return i.ID == id || i.ExplainedBy == id })
-}
-
 // hanging are the incidents that have come to no end, and are not explained by one that has.
 func (a *all) hanging() []incident.Incident {
 	ended := map[string]bool{}

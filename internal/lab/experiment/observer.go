@@ -129,9 +129,6 @@ func (o *observer) silence(gone time.Duration) time.Duration {
 func (o *observer) evaluate(t *drill.Trial) {
 	if o.Expected != nil {
 		t.Evaluate(*o.Expected)
-		if o.toAnswer {
-			o.all.forget(t.Incident)
-		}
 		t.Failures = append(t.Failures, o.all.forbidden(o.Scenario)...)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/lab/stack"
+	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 	"github.com/hypervigil/hypervigil/internal/setup/drill"
 	"github.com/hypervigil/hypervigil/internal/setup/drill/load"
 )
@@ -251,8 +252,6 @@ func (c *course) follow(ctx context.Context) error {
 			c.look(ctx)
 			gone := time.Since(c.observer.began)
 			switch {
-			case c.toAnswer && c.observer.wasDown() && c.observer.known.Outcome == c.Expected.Outcome:
-				return nil
 			case !c.over(gone):
 				ended = time.Time{}
 			case ended.IsZero():
@@ -283,7 +282,7 @@ func (c *course) plan() {
 				}
 				if begins && c.observer.began.IsZero() {
 					c.observer.begin(time.Time(in.At))
-					c.observer.watch.Out, c.observer.watch.Each = c.out, c.each
+					c.observer.watch.Out = c.out
 					if c.chain != nil {
 						c.observer.watch.Endpoints = *c.chain
 					}
@@ -305,7 +304,15 @@ func (c *course) look(ctx context.Context) {
 	if c.chain != nil {
 		now, _ = c.observer.watch.Poll(ctx) // a part that does not answer once takes nothing back, and is asked again
 	}
+	now.Incidents = slices.DeleteFunc(now.Incidents, func(i incident.Incident) bool { return i.VM.Name == c.otherVictim })
+	var moments []drill.Moment
+	if c.each != nil {
+		c.observer.watch.Each = func(m drill.Moment) { moments = append(moments, m) }
+	}
 	c.lab.With(func(m *model.Model) { c.observer.see(m, now) })
+	for _, m := range moments { // only now, because each may ask the lab
+		c.each(m)
+	}
 }
 
 // over reports whether nothing is waited for any more.
@@ -325,6 +332,8 @@ func (c *course) over(gone time.Duration) bool {
 		return false
 	case e.Outcome == drill.Down || e.Outcome == drill.NoFault:
 		return gone > 2*c.quiet() || gone > c.quiet() && c.observer.ended
+	case c.patient && c.blockedUnexpectedly():
+		return false
 	case c.chain == nil:
 		return c.observer.wasDown()
 	case c.observer.known.Incident == "":
@@ -332,6 +341,13 @@ func (c *course) over(gone time.Duration) bool {
 		return c.observer.wasDown() && c.observer.silence(gone) > c.quiet()
 	}
 	return c.observer.ended
+}
+
+// blockedUnexpectedly reports whether a safety check keeps the incident from its expected outcome.
+func (c *course) blockedUnexpectedly() bool {
+	outcome := c.observer.known.Outcome
+	blocked := outcome == string(incident.Refused) || outcome == string(incident.Proposed)
+	return blocked && outcome != c.Expected.Outcome
 }
 
 // quiet is how long it is watched that nothing happens: longer than the cluster and the chain take for anything that they do.
