@@ -5,14 +5,20 @@ package ctl_test
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/hypervigil/hypervigil/internal/setup/drill"
 	"github.com/hypervigil/hypervigil/internal/test/support/adtest"
 )
 
@@ -43,6 +49,8 @@ func TestTheCommandsOfREADME(t *testing.T) {
 			if !strings.Contains(fileText(t, clone, ".ci/run"), "\nmake test ") {
 				t.Error("CI does not run README's make test")
 			}
+		case strings.HasPrefix(line, "make demo "):
+			demoAsPrinted(t, clone, line)
 		case strings.Contains(line, " serve "):
 			serveAsPrinted(t, clone, line)
 			return
@@ -53,6 +61,101 @@ func TestTheCommandsOfREADME(t *testing.T) {
 		}
 	}
 	t.Errorf("README does not say how to use it:\n%s", commands)
+}
+
+// demoAsPrinted runs the line without Prometheus and Alertmanager. A hang is healed, one failover cures a lost network, and nothing is
+// left.
+func demoAsPrinted(t *testing.T, clone, line string) {
+	t.Helper()
+	demo := shell(t.Context(), clone, line)
+	demo.Env = append(os.Environ(), "PROMETHEUS=missing", "PROMTOOL=missing", "ALERTMANAGER=missing",
+		"FAULT=", "POLICY=", "KEEP=", "DELAYS=", "CHAIN=")
+	out, err := demo.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s%v\n%s", line, err, out)
+	}
+	_, story, _ := strings.Cut(string(out), "Starting Hypervigil") // after the lines of the build
+	t.Log(story)
+	wantInOrder(t, "the demo", story,
+		"Fault 1 of 2", "hangs", "SQLServerHung fires", "The cluster calls SQL02 healthy", "confirmed the hang", "safety checks pass",
+		"end process", "start MSSQLSERVER", "answers again", "4 commands, 0 failovers. 0 of ", `mail: "SQL02 did not accept logins, and was back`,
+		"Fault 2 of 2", "SQLServerCutOff fires", "has no uplink", "has quorum", "move SQL01", "answers again",
+		"1 command, 1 failover. 0 of ", `mail: "SQL01 had no network connection, and was back`,
+		"make demo FAULT=service-crash", "Everything has stopped")
+	if number := regexp.MustCompile(`\bG\d+`).FindString(story); number != "" {
+		t.Errorf("the demo names the safety check %s", number)
+	}
+	if n := strings.Count(story, "\n") - strings.Count(story, "  …\n"); n > 25 { // a slow demo shows that it goes on
+		t.Errorf("the demo has %d lines, want at most 25", n)
+	}
+	dir := filepath.Join(clone, "build", "demo")
+	checkDemoReport(t, dir)
+	checkDemoLeftNothing(t, dir)
+}
+
+// wantInOrder ignores how the text is wrapped.
+func wantInOrder(t *testing.T, name, text string, parts ...string) {
+	t.Helper()
+	text = strings.Join(strings.Fields(text), " ")
+	for _, part := range parts {
+		_, rest, ok := strings.Cut(text, part)
+		if !ok {
+			t.Errorf("%s: %q is missing, or not in its place", name, part)
+			continue
+		}
+		text = rest
+	}
+}
+
+func checkDemoReport(t *testing.T, dir string) {
+	t.Helper()
+	var report drill.Report
+	if err := json.Unmarshal([]byte(fileText(t, dir, "report.json")), &report); err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, tr := range report.Trials {
+		got = append(got, fmt.Sprintln(tr.Fault, tr.VM, tr.Outcome, tr.Acts, tr.Commands, tr.FailoversByCluster, tr.FailoversCommanded))
+		if tr.DetectionSeconds == nil || tr.SQLDownSeconds == nil {
+			t.Errorf("%s: the report lacks the time of the detection or of the outage", tr.Fault)
+		}
+	}
+	want := []string{
+		"sql-hang SQL02 healed hypervigil " +
+			"[Win32_Service.StopService Win32_Process.Terminate Win32_Service.StartService Win32_Service.StartService] 0 0\n",
+		"lan-board SQL01 healed hypervigil [MSCluster_ResourceGroup.MoveToNewNodeParams] 0 1\n",
+	}
+	if !slices.Equal(got, want) {
+		t.Fatalf("the report has %q, want %q", got, want)
+	}
+	// The story's reasons for the move are those of the safety checks.
+	move := fmt.Sprint(report.Trials[1].Timeline)
+	for _, reason := range []string{"held not confirmed yet", "uplink is down; confirmed", "has quorum", "is the destination"} {
+		if !strings.Contains(move, reason) {
+			t.Errorf("the timeline of the move lacks %q: %s", reason, move)
+		}
+	}
+	if !slices.ContainsFunc(report.Parameters, func(p drill.Parameter) bool { return p.Name == "receiver.hold_off" }) {
+		t.Error("the report does not list the shortened waits")
+	}
+}
+
+// checkDemoLeftNothing checks that the demo's one process, and every address, is gone.
+func checkDemoLeftNothing(t *testing.T, dir string) {
+	t.Helper()
+	processes := regexp.MustCompile(`\(process (\d+)`).FindAllStringSubmatch(fileText(t, dir, "stage.log"), -1)
+	if len(processes) != 1 {
+		t.Fatalf("the demo reported %d processes, want 1", len(processes))
+	}
+	if _, err := os.Stat("/proc/" + processes[0][1]); err == nil {
+		t.Errorf("process %s of the demo still runs", processes[0][1])
+	}
+	for _, address := range regexp.MustCompile(`127\.[\d.]+:\d+`).FindAllString(fileText(t, dir, "env"), -1) {
+		if c, err := net.DialTimeout("tcp", address, time.Second); err == nil {
+			c.Close()
+			t.Errorf("someone still listens on %s", address)
+		}
+	}
 }
 
 // serveAsPrinted runs the line with a node of the lab, until status reports a healthy cluster that is only observed.
