@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"math"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/prometheus/prometheus/model/labels"
@@ -28,19 +29,31 @@ func Write(ctx context.Context, dir string, spec model.Spec, book *history.Book)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	// The writer rejects samples that are older than its newest by half of this size.
-	w, err := tsdb.NewBlockWriter(slog.New(slog.DiscardHandler), dir, 3*book.Until.Sub(book.Since).Milliseconds())
+	// This is what tsdb.BlockWriter does, but that keeps its head in the system's temporary folder.
+	options := tsdb.DefaultHeadOptions()
+	options.ChunkDirRoot = filepath.Join(dir, "backfill")
+	// The head rejects samples that are older than its newest by half of this range.
+	options.ChunkRange = 3 * book.Until.Sub(book.Since).Milliseconds()
+	logger := slog.New(slog.DiscardHandler)
+	head, err := tsdb.NewHead(nil, logger, nil, nil, options, nil)
 	if err != nil {
 		return fmt.Errorf("write simulated metrics to %s: %w", dir, err)
 	}
-	defer func() { err = errors.Join(err, w.Close()) }()
+	defer func() { err = errors.Join(err, head.Close(), os.RemoveAll(options.ChunkDirRoot)) }()
+	if err := head.Init(math.MinInt64); err != nil {
+		return err
+	}
 	for _, s := range allSeries(spec, book) {
-		app := w.Appender(ctx)
+		app := head.Appender(ctx)
 		if err := errors.Join(s.appendTo(app, book), app.Commit()); err != nil {
 			return fmt.Errorf("write simulated metric %s: %w", s.labels, err)
 		}
 	}
-	_, err = w.Flush(ctx)
+	compactor, err := tsdb.NewLeveledCompactor(ctx, nil, logger, []int64{options.ChunkRange}, nil, nil)
+	if err != nil {
+		return err
+	}
+	_, err = compactor.Write(dir, head, head.MinTime(), head.MaxTime()+1, nil) // a block excludes its end
 	return err
 }
 

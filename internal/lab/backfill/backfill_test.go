@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/url"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -49,7 +50,6 @@ func engineOn(t *testing.T, dir string) chart.Prometheus {
 
 // TestTheChartsShowIt: each chart has a line with the gaps of the history, and the volume that fills has its forecast.
 func TestTheChartsShowIt(t *testing.T) {
-	t.Parallel()
 	spec := model.Default(model.Quick())
 	spec.VMs = spec.VMs[:2]
 	since := time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)
@@ -69,6 +69,7 @@ func TestTheChartsShowIt(t *testing.T) {
 	}
 	book, err := history.Read(records)
 	dir := t.TempDir()
+	t.Setenv("TMPDIR", filepath.Join(dir, "missing")) // the demo writes only to its own folder
 	if err := errors.Join(err, backfill.Write(t.Context(), dir, spec, book)); err != nil {
 		t.Fatal(err)
 	}
