@@ -91,7 +91,7 @@ func (o DemoOptions) check() error {
 func (o DemoOptions) first() model.Request {
 	switch {
 	case slices.Contains(serviceFaults(), o.Fault):
-		return serviceDemoOf(o.Fault, o.Policy).fault
+		return serviceDemoOf(o.Fault).fault
 	case o.Fault == model.SQLInternal:
 		return model.Request{Fault: o.Fault, VM: "SQL01", Component: "query_processing"}
 	}

@@ -44,7 +44,7 @@ func (o DemoOptions) plot() (plot, error) {
 	p := plot{spec: model.Default(model.Quick()), policy: o.Policy}
 	switch {
 	case slices.Contains(serviceFaults(), o.Fault):
-		p.acts, p.spec = []act{serviceDemoOf(o.Fault, o.Policy)}, WithServices()
+		p.acts, p.spec = []act{serviceDemoOf(o.Fault)}, WithServices()
 	case o.Fault == model.Quarantine: // the default cluster quarantines no node
 		era, err := model.EraNamed(drill.EraToday)
 		p.spec = p.spec.In(era)

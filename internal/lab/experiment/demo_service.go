@@ -38,20 +38,18 @@ func serviceFaults() []string {
 }
 
 // serviceDemoOf returns the demo of one of serviceFaults.
-func serviceDemoOf(fault, policy string) serviceDemo {
+func serviceDemoOf(fault string) serviceDemo {
 	d := serviceDemo{model.Request{Fault: fault, VM: webVM, Instance: webService}, drill.Row{
 		Acts: drill.ByHypervigil, Outcome: string(incident.Healed), Commands: map[string]int{drill.KindStartService: 1},
 		Because: "it has crashed, and nobody stopped it",
 	}}
-	switch {
-	case fault == model.AgentCrash:
+	switch fault {
+	case model.AgentCrash:
 		d.fault.VM, d.fault.Instance = agentVM, agentService
-	case fault == model.WebHang:
+	case model.WebHang:
 		d.expected.Commands[drill.KindStopService] = 1
 		d.expected.Because = "its check gets no answer, and no SQL Server has a fault"
-	case fault == model.WebStop && policy == drill.HealCleanStopPolicy:
-		d.expected.Because = "the policy also starts a service that was stopped on purpose"
-	case fault == model.WebStop:
+	case model.WebStop: // under every policy, because clean_stop.heal_after starts only SQL Server
 		d.expected = drill.Row{Acts: drill.ByNobody, Outcome: string(incident.Refused), Because: "the service was stopped on purpose"}
 	}
 	return d
@@ -71,10 +69,11 @@ func (d serviceDemo) run(ctx context.Context, s *stack.Stage, each func(drill.Mo
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("%s have passed", patience))
 	defer cancel()
-	trial, err := (&drill.Trialling{
+	watch := drill.Trialling{
 		Endpoints: s.Endpoints, Each: each, Profile: model.Quick().Name, At: time.Time(in.At),
 		Fault: drill.Fault{Fault: r.Fault, VM: r.VM, Instance: r.Instance},
-	}).Watch(ctx)
+	}
+	trial, err := d.follow(ctx, &watch)
 	if err != nil {
 		return drill.Trial{}, err
 	}
@@ -83,6 +82,19 @@ func (d serviceDemo) run(ctx context.Context, s *stack.Stage, each func(drill.Mo
 	trial.Evaluate(drill.Expected{Row: d.expected})
 	if slices.ContainsFunc(trial.Timeline, func(m drill.Moment) bool { return m.Event == drill.EventDown }) {
 		trial.Failures = append(trial.Failures, "SQL Server was down")
+	}
+	return trial, nil
+}
+
+// follow watches the incident to its end. A refusal that is not expected can come from a late answer, and may pass.
+func (d serviceDemo) follow(ctx context.Context, watch *drill.Trialling) (trial drill.Trial, err error) {
+	err = drill.Until(ctx, func() (ended bool) {
+		now, _ := watch.Poll(ctx) // a part that does not answer is asked again
+		trial, ended = watch.Observe(now)
+		return ended && !blockedUnexpectedly(trial.Outcome, d.expected.Outcome)
+	})
+	if err != nil {
+		return trial, fmt.Errorf("wait for the end of the incident: %w", err)
 	}
 	return trial, nil
 }

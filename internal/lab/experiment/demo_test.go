@@ -19,6 +19,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/lab/neighbours"
 	"github.com/hypervigil/hypervigil/internal/lab/stack"
+	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 	"github.com/hypervigil/hypervigil/internal/setup/drill"
 	"github.com/hypervigil/hypervigil/internal/setup/drill/drilltest"
 	"github.com/hypervigil/hypervigil/rules"
@@ -186,6 +187,21 @@ func TestOnlyTheDemoOutwaitsABlockedIncident(t *testing.T) {
 		}
 		if c.over(patience) != tt.over || !c.over(2*patience) {
 			t.Errorf("%+v: over = %t in time, and %t long after", tt, c.over(patience), c.over(2*patience))
+		}
+	}
+}
+
+func TestTheDemoOfAServiceOutwaitsABlockedIncident(t *testing.T) {
+	t.Parallel()
+	for fault, want := range map[string]string{model.WebStop: "refused", model.WebCrash: "healed"} {
+		watch := &drill.Trialling{At: time.Now().Add(-time.Second), Fault: drill.Fault{VM: webVM}}
+		watch.Endpoints = drilltest.Serve(t, []drilltest.Step{
+			{Incidents: []incident.Incident{ended("a", webVM, incident.Refused)}},
+			{Incidents: []incident.Incident{ended("a", webVM, incident.Refused)}},
+			{Incidents: []incident.Incident{ended("a", webVM, incident.Healed)}},
+		})
+		if trial, err := serviceDemoOf(fault).follow(t.Context(), watch); err != nil || trial.Outcome != want {
+			t.Errorf("FAULT=%s: %s, %v; want %s", fault, trial.Outcome, err, want)
 		}
 	}
 }

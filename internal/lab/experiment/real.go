@@ -332,7 +332,7 @@ func (c *course) over(gone time.Duration) bool {
 		return false
 	case e.Outcome == drill.Down || e.Outcome == drill.NoFault:
 		return gone > 2*c.quiet() || gone > c.quiet() && c.observer.ended
-	case c.patient && c.blockedUnexpectedly():
+	case c.patient && blockedUnexpectedly(c.observer.known.Outcome, e.Outcome):
 		return false
 	case c.chain == nil:
 		return c.observer.wasDown()
@@ -343,11 +343,10 @@ func (c *course) over(gone time.Duration) bool {
 	return c.observer.ended
 }
 
-// blockedUnexpectedly reports whether a safety check keeps the incident from its expected outcome.
-func (c *course) blockedUnexpectedly() bool {
-	outcome := c.observer.known.Outcome
+// blockedUnexpectedly reports whether a safety check keeps an incident from its expected outcome.
+func blockedUnexpectedly(outcome, expected string) bool {
 	blocked := outcome == string(incident.Refused) || outcome == string(incident.Proposed)
-	return blocked && outcome != c.Expected.Outcome
+	return blocked && outcome != expected
 }
 
 // quiet is how long it is watched that nothing happens: longer than the cluster and the chain take for anything that they do.
