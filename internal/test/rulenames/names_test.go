@@ -1,4 +1,4 @@
-package rules_test
+package rulenames
 
 import (
 	"testing"
@@ -9,7 +9,6 @@ import (
 	"github.com/hypervigil/hypervigil/rules"
 )
 
-// TestEveryNameInTheRulesIsExported is outside of package rules, because the receiver, whose metrics it needs, imports that.
 func TestEveryNameInTheRulesIsExported(t *testing.T) {
 	t.Parallel()
 	text, err := rules.Generate(rules.Standard)
@@ -24,7 +23,7 @@ func TestEveryNameInTheRulesIsExported(t *testing.T) {
 	if err := yaml.Unmarshal(text, &set); err != nil {
 		t.Fatal(err)
 	}
-	known, recorded, checked := rulestest.Load(t, ".."), rulestest.Recordings(t, text), 0
+	known, recorded, checked := rulestest.Load(t, root), rulestest.Recordings(t, text), 0
 	for _, g := range set.Groups {
 		for _, r := range g.Rules {
 			checked++

@@ -1,4 +1,4 @@
-package rules_test
+package rulenames
 
 import (
 	"flag"
@@ -17,6 +17,10 @@ import (
 	"github.com/hypervigil/hypervigil/internal/test/support/rulestest"
 	"github.com/hypervigil/hypervigil/rules"
 )
+
+const root = "../../.."
+
+var update = flag.Bool("update", false, "rewrite rules/labels.txt")
 
 type labelledRule struct {
 	Record, Alert, Expr string
@@ -184,7 +188,6 @@ func (f *labelFinder) ofAlert(name string) []string {
 	return slices.DeleteFunc(wanted, func(label string) bool { return !slices.Contains(possible, label) })
 }
 
-// TestTheLabelsAreThoseOfTheExpressions is outside of package rules, because the receiver, whose metrics it needs, imports that.
 func TestTheLabelsAreThoseOfTheExpressions(t *testing.T) {
 	t.Parallel()
 	text, err := rules.Generate(rules.Standard)
@@ -197,7 +200,7 @@ func TestTheLabelsAreThoseOfTheExpressions(t *testing.T) {
 	if err := yaml.Unmarshal(text, &set); err != nil {
 		t.Fatal(err)
 	}
-	f := &labelFinder{t: t, exported: rulestest.Load(t, ".."), recorded: map[string][]string{}}
+	f := &labelFinder{t: t, exported: rulestest.Load(t, root), recorded: map[string][]string{}}
 	for _, g := range set.Groups {
 		f.rules = append(f.rules, g.Rules...)
 	}
@@ -205,8 +208,8 @@ func TestTheLabelsAreThoseOfTheExpressions(t *testing.T) {
 	for _, name := range rules.Names(func(d rules.Description) bool { return !d.FromReceiver }) {
 		want += strings.Join(append([]string{name + ":"}, f.ofAlert(name)...), " ") + "\n"
 	}
-	const file = "labels.txt"
-	if flag.Lookup("update").Value.String() == "true" {
+	const file = root + "/rules/labels.txt"
+	if *update {
 		if err := os.WriteFile(file, []byte(want), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -216,6 +219,6 @@ func TestTheLabelsAreThoseOfTheExpressions(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(want, string(got)); diff != "" {
-		t.Errorf("rules/%s is not what the expressions give; run make generate (-want +got):\n%s", file, diff)
+		t.Errorf("rules/labels.txt is not what the expressions give; run make generate (-want +got):\n%s", diff)
 	}
 }
