@@ -1,5 +1,5 @@
-// Typecheck checks that packages, and all that they import, are valid Go for another platform. It generates no code, and so takes a small
-// part of the time of "go build" with an empty cache.
+// Typecheck checks that packages and their tests are valid Go for another platform. It generates no code, and reads only the declarations
+// of libraries. So it takes a small part of the time of "go vet" with an empty cache.
 //
 //	typecheck windows/arm64 ./...
 package main
@@ -36,6 +36,7 @@ type listed struct {
 	ImportPath, Dir string
 	GoFiles         []string
 	ImportMap       map[string]string
+	DepOnly         bool
 
 	checked map[string]*types.Package
 }
@@ -49,7 +50,7 @@ func (l listed) Import(path string) (*types.Package, error) {
 }
 
 func check(goos, arch string, patterns []string) error {
-	list := exec.Command("go", append([]string{"list", "-deps", "-json=ImportPath,Dir,GoFiles,ImportMap"}, patterns...)...)
+	list := exec.Command("go", append([]string{"list", "-deps", "-test", "-json=ImportPath,Dir,GoFiles,ImportMap,DepOnly"}, patterns...)...)
 	list.Env, list.Stderr = append(os.Environ(), "GOOS="+goos, "GOARCH="+arch, "CGO_ENABLED=0"), os.Stderr
 	out, err := list.Output()
 	if err != nil {
@@ -61,7 +62,8 @@ func check(goos, arch string, patterns []string) error {
 		if err := packages.Decode(&p); err != nil {
 			return err
 		}
-		if p.ImportPath == "unsafe" {
+		generatedMain := strings.HasSuffix(p.ImportPath, ".test")
+		if p.ImportPath == "unsafe" || generatedMain {
 			continue
 		}
 		files := make([]*ast.File, len(p.GoFiles))
@@ -70,8 +72,9 @@ func check(goos, arch string, patterns []string) error {
 				return err
 			}
 		}
-		config := types.Config{Importer: p, Sizes: types.SizesFor("gc", arch)}
-		if checked[p.ImportPath], err = config.Check(p.ImportPath, positions, files, nil); err != nil {
+		config := types.Config{Importer: p, Sizes: types.SizesFor("gc", arch), IgnoreFuncBodies: p.DepOnly}
+		path, _, _ := strings.Cut(p.ImportPath, " ") // "a [a.test]" is the package a with its tests
+		if checked[p.ImportPath], err = config.Check(path, positions, files, nil); err != nil {
 			return err
 		}
 	}

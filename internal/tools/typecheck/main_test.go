@@ -23,4 +23,10 @@ func TestAFunctionThatOnePlatformLacks(t *testing.T) {
 	if err := check("windows", "arm64", []string{"."}); err == nil || !strings.Contains(err.Error(), "undefined: size") {
 		t.Errorf("arm64: %v, want undefined: size", err)
 	}
+	if err := os.WriteFile("a_test.go", []byte("package a\nimport \"syscall\"\nfunc stop() { syscall.Kill(1, 9) }\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := check("windows", "amd64", []string{"."}); err == nil || !strings.Contains(err.Error(), "undefined: syscall.Kill") {
+		t.Errorf("a test for Linux: %v, want undefined: syscall.Kill", err)
+	}
 }
