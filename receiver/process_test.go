@@ -14,9 +14,6 @@ import (
 // shipped returns the path of hypervigil-receiver as it is released.
 func shipped(t *testing.T) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("it builds the receiver")
-	}
 	dir := t.TempDir()
 	if err := ours.Programs(t.Context(), "hypervigil-receiver", dir); err != nil {
 		t.Fatal(err)

@@ -40,7 +40,7 @@ var (
 // releases are the two that behave differently. TestPromtoolAgreesWithTheLibrary covers the third.
 func releases() []release { return []release{library, oldest} }
 
-// skipIfShort leaves a test that computes for long to "make proof".
+// skipIfShort leaves a test that computes for long to "make test-long".
 func skipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {

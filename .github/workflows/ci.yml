@@ -17,19 +17,21 @@ jobs:
       fail-fast: false
       matrix:
         stages:
+          - demo
           - test
           - lint
-          - proof mutants schedules decisions
+          - long
           - proof rules
           - proof stories
-          - proof crashes fuzz sequential
-          - proof race
+          - proof peers
+          - proof race-all
+          - proof vet-windows fuzz
           - proof e2e
           - proof quiet
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     container:
-      image: golang:1.26-bookworm # .ci/run installs packages of Debian 12
+      image: golang:1.26-bookworm # .ci/proof installs packages of Debian 12
       options: --privileged --init # tests create networks and mounts of their own
       volumes:
         - /opt/microsoft/powershell/7:/opt/powershell:ro # the runner's, because Debian has no package
@@ -38,6 +40,14 @@ jobs:
         with:
           persist-credentials: false
       - run: git config --system --add safe.directory '*' # the clone belongs to the runner's user, and the tests run as root
+      - uses: actions/cache@v5
+        with:
+          path: |
+            ~/.cache/go-build
+            ~/.cache/hypervigil
+            /go/pkg/mod
+          key: ${{ matrix.stages }}-${{ hashFiles('**/go.sum', 'internal/tools/quick-flags') }}
+          restore-keys: ${{ matrix.stages }}-
       - run: ln -s /opt/powershell/pwsh /usr/local/bin/pwsh
       - run: .ci/run ${{ matrix.stages }}
       - uses: actions/upload-artifact@v7
@@ -45,6 +55,7 @@ jobs:
         with:
           name: ${{ matrix.stages }}
           path: build/test/*/results
+          if-no-files-found: ignore # the demo has none
           overwrite: true
   every-test-ran:
     needs: stages
@@ -57,10 +68,9 @@ jobs:
           persist-credentials: false
       - uses: actions/download-artifact@v8
         with:
-          pattern: proof*
           path: build/test
           merge-multiple: true
-      - run: REQUIRE_PEERS=1 internal/tools/summary whole-proof build/test/*/results
+      - run: internal/tools/summary all build/test/*/results
   vulnerabilities:
     runs-on: ubuntu-24.04
     timeout-minutes: 20

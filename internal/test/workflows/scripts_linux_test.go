@@ -40,13 +40,14 @@ func run(t *testing.T, files map[string]string, failing string, command ...strin
 func TestAJobRunsOnlyItsStages(t *testing.T) {
 	files := map[string]string{
 		".ci/run":               read(t, ".ci/run"),
+		".ci/proof":             read(t, ".ci/proof"),
 		"internal/tools/verify": "#!/bin/sh\necho \"verify $* peers=$REQUIRE_PEERS\"; exit 1\n",
 		"bin/dpkg-query":        "#!/bin/sh\necho install ok installed\n",
 	}
 	for _, name := range []string{"go", "make", "npm", "pwsh", "apt-get", "apt-cache"} {
 		files["bin/"+name] = standIn
 	}
-	for job, want := range map[string]string{"lint": "verify lint peers=\n", "proof race e2e": "verify proof race e2e peers=1\n"} {
+	for job, want := range map[string]string{"lint": "verify lint peers=\n", "proof peers e2e": "verify proof peers e2e peers=1\n"} {
 		out, err := run(t, files, "", "sh", "-c", "REQUIRE_PEERS= .ci/run "+job)
 		if err == nil || !strings.HasSuffix(out, want) || strings.Contains(out, "called: make") {
 			t.Errorf("%s: %v, want only %q and its failure:\n%s", job, err, want, out)
@@ -57,7 +58,7 @@ func TestAJobRunsOnlyItsStages(t *testing.T) {
 func TestATestThatEveryJobSkipsFails(t *testing.T) {
 	for result, passes := range map[string]bool{"pass": true, "skip": false, "fail": false} {
 		files := map[string]string{"summary": read(t, "internal/tools/summary"), "a": result + " p TestA 1\n", "b": "skip p TestA 0\n"}
-		if out, err := run(t, files, "", "sh", "-c", "REQUIRE_PEERS=1 ./summary whole-proof a b"); (err == nil) != passes {
+		if out, err := run(t, files, "", "sh", "-c", "./summary all a b"); (err == nil) != passes {
 			t.Errorf("%s and skip: %v, want that it passes: %t\n%s", result, err, passes, out)
 		}
 	}

@@ -31,14 +31,17 @@ func matches(pattern, text string) (found []string) {
 	return found
 }
 
-// stages returns what verify runs for these arguments, except the stage programs, with which each proof begins.
+// stages returns what .ci/run runs for these arguments.
 func stages(t *testing.T, arguments string) (all []string) {
 	t.Helper()
+	if arguments == "demo" {
+		return []string{arguments}
+	}
 	part, names, _ := strings.Cut(arguments, " ")
 	if names == "" {
 		names = strings.Join(matches(`(?m)^`+part+`\) stages='(.+)'`, read(t, "internal/tools/verify")), "")
 	}
-	for name := range strings.FieldsSeq(strings.TrimPrefix(names, "programs ")) {
+	for name := range strings.FieldsSeq(names) {
 		all = append(all, part+" "+name)
 	}
 	if all == nil {
@@ -67,13 +70,13 @@ func TestTheParallelJobsRunEachStageOnce(t *testing.T) {
 	for _, arguments := range job.Strategy.Matrix.Stages {
 		got = append(got, stages(t, arguments)...)
 	}
-	for _, part := range matches(`(?m)^[^#\n]*\bmake ([a-z-]+)`, read(t, ".ci/run")) {
+	for _, part := range append(matches(`(?m)^[^#"\n]*\bmake (?:test-)?([a-z]+)`, read(t, ".ci/run")), "proof") {
 		want = append(want, stages(t, part)...)
 	}
 	slices.Sort(got)
 	slices.Sort(want)
 	if diff := cmp.Diff(want, got); diff != "" || want == nil {
-		t.Errorf("stages (-.ci/run +ci.yml):\n%s", diff)
+		t.Errorf("stages (-.ci/run and the proof +ci.yml):\n%s", diff)
 	}
 }
 

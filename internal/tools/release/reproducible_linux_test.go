@@ -9,13 +9,13 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 )
 
 // TestPackagesAreReproducible packs the same programs twice. The umask and the folders of a build must leave no trace.
 func TestPackagesAreReproducible(t *testing.T) { // it changes the working directory and the umask
-	if testing.Short() {
-		t.Skip("nfpm may have to be built first")
-	}
+	proof.Need(t) // for nfpm
 	t.Chdir("../../..")
 	nfpm, err := exec.CommandContext(t.Context(), "internal/tools/ensure", "nfpm").Output()
 	if err != nil {

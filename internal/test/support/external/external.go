@@ -1,9 +1,9 @@
 // Package external finds the programs of others that tests talk to or with: FreeTDS' tsql, tedious under Node.js,
 // pywinrm under Python. A test says which it needs; where it is missing the test is skipped, and the skip is on
-// record, so that "make proof" can end with the list of what it did not test. With -short, the test is skipped anyway.
+// record, so that "make proof" can end with the list of what it did not test. Without the build tag proof, it is skipped anyway.
 //
 // Two variables of the environment steer it. HYPERVIGIL_SKIPPED_PEERS names a file to which the name of each
-// missing peer is appended, one a line. With REQUIRE_PEERS=1 no test is skipped: it runs, or it fails. The package
+// missing peer is appended, one a line. With REQUIRE_PEERS=1, a missing peer fails the test. The package
 // installs nothing.
 package external
 
@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 )
 
 // lookTimeout bounds one look-up: an interpreter that hangs must not hang the tests.
@@ -29,21 +31,17 @@ var ensured = []string{"prometheus", "promtool", "promtool242", "alertmanager", 
 // internal/tools/ensure builds, a variable such as PROMTOOL comes before PATH.
 func Need(t testing.TB, name string) string {
 	t.Helper()
-	return need(t, name, testing.Short())
+	proof.Need(t)
+	return need(t, name)
 }
 
-func need(t testing.TB, name string, short bool) string {
+func need(t testing.TB, name string) string {
 	t.Helper()
-	required := os.Getenv("REQUIRE_PEERS") == "1"
-	if short && !required {
-		t.Skipf("it needs %s, and the short tests need only Go", name)
-		return ""
-	}
 	path, why := find(t.Context(), name)
 	if why == "" {
 		return path
 	}
-	if required {
+	if os.Getenv("REQUIRE_PEERS") == "1" {
 		t.Fatalf("peer %s is missing and REQUIRE_PEERS=1: %s", name, why)
 		return ""
 	}

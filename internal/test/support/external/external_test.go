@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 )
 
 // fakeT records how a test would have ended.
@@ -19,6 +21,7 @@ type fakeT struct {
 
 func (f *fakeT) Helper()                     {}
 func (f *fakeT) Context() context.Context    { return f.ctx }
+func (f *fakeT) Skip(args ...any)            { f.skipped = fmt.Sprint(args...) }
 func (f *fakeT) Skipf(s string, args ...any) { f.skipped = fmt.Sprintf(s, args...) }
 func (f *fakeT) Fatalf(s string, args ...any) {
 	f.failed = fmt.Sprintf(s, args...)
@@ -27,14 +30,14 @@ func (f *fakeT) Fatalf(s string, args ...any) {
 func TestNeedFindsAProgramOnPath(t *testing.T) {
 	t.Setenv("REQUIRE_PEERS", "1")
 	f := &fakeT{ctx: t.Context()}
-	if path := need(f, "go", false); !strings.Contains(filepath.Base(path), "go") || f.failed != "" || f.skipped != "" {
+	if path := need(f, "go"); !strings.Contains(filepath.Base(path), "go") || f.failed != "" || f.skipped != "" {
 		t.Errorf("Need(go) = %q, failed %q, skipped %q; want a path and neither", path, f.failed, f.skipped)
 	}
 }
 
 func TestNeedFindsAFile(t *testing.T) {
 	f := &fakeT{ctx: t.Context()}
-	if path := need(f, "file:external.go", false); path != "external.go" || f.failed+f.skipped != "" {
+	if path := need(f, "file:external.go"); path != "external.go" || f.failed+f.skipped != "" {
 		t.Errorf("Need(file:external.go) = %q, failed %q, skipped %q", path, f.failed, f.skipped)
 	}
 }
@@ -45,7 +48,7 @@ func TestAMissingPeerIsSkippedAndOnRecord(t *testing.T) {
 	t.Setenv("HYPERVIGIL_SKIPPED_PEERS", list)
 	for _, name := range []string{"no-such-peer-program", "python3:no_such_module_at_all", "perl:DBI", "file:/no/such/file"} {
 		f := &fakeT{ctx: t.Context()}
-		if path := need(f, name, false); path != "" || f.skipped == "" || f.failed != "" {
+		if path := need(f, name); path != "" || f.skipped == "" || f.failed != "" {
 			t.Errorf("Need(%q) = %q, skipped %q, failed %q; want only a skip", name, path, f.skipped, f.failed)
 		}
 	}
@@ -63,7 +66,7 @@ func TestAMissingPeerFailsWherePeersAreRequired(t *testing.T) {
 	t.Setenv("REQUIRE_PEERS", "1")
 	t.Setenv("HYPERVIGIL_SKIPPED_PEERS", list)
 	f := &fakeT{ctx: t.Context()}
-	need(f, "no-such-peer-program", false)
+	need(f, "no-such-peer-program")
 	if f.failed == "" || f.skipped != "" {
 		t.Errorf("failed %q, skipped %q; want a failure", f.failed, f.skipped)
 	}
@@ -76,19 +79,18 @@ func TestAListThatCannotBeWrittenFailsTheTest(t *testing.T) {
 	t.Setenv("REQUIRE_PEERS", "")
 	t.Setenv("HYPERVIGIL_SKIPPED_PEERS", filepath.Join(t.TempDir(), "no", "such", "folder"))
 	f := &fakeT{ctx: t.Context()}
-	need(f, "no-such-peer-program", false)
+	need(f, "no-such-peer-program")
 	if f.failed == "" {
 		t.Error("a skip that cannot be recorded passed silently")
 	}
 }
 
-func TestShortTestsUseNoPeerUnlessPeersAreRequired(t *testing.T) {
-	for required, skipped := range map[string]bool{"": true, "1": false} {
-		t.Setenv("REQUIRE_PEERS", required)
-		f := &fakeT{ctx: t.Context()}
-		if path := need(f, "go", true); (path == "") != skipped || (f.skipped != "") != skipped {
-			t.Errorf("REQUIRE_PEERS=%s: path %q, skipped %q", required, path, f.skipped)
-		}
+func TestOnlyTheProofUsesPeers(t *testing.T) {
+	t.Setenv("REQUIRE_PEERS", "1")
+	f := &fakeT{ctx: t.Context()}
+	Need(f, "go")
+	if skipped := f.skipped != ""; skipped == proof.Wanted {
+		t.Errorf("with the tag proof: %t; skipped: %t", proof.Wanted, skipped)
 	}
 }
 
@@ -98,7 +100,7 @@ func TestAVariableNamesAProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PROMTOOL", self)
-	if path := need(&fakeT{ctx: t.Context()}, "promtool", false); path != self {
+	if path := need(&fakeT{ctx: t.Context()}, "promtool"); path != self {
 		t.Errorf("promtool is %q, want %q", path, self)
 	}
 }

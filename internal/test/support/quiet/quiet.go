@@ -1,16 +1,13 @@
-// Package quiet marks the tests that measure time, and so need the processors for themselves.
+// Package quiet marks the tests that measure time, and so need the processors for themselves. They need the build tag quiet.
 package quiet
 
-import (
-	"flag"
-	"testing"
-)
+import "testing"
 
-// Need skips the test unless -run selects it, because "go test ./..." runs other packages beside it. "make proof" looks for this call
-// in the test's own function, and runs such tests one package at a time, without the race detector.
-func Need(t *testing.T) {
+// Need skips the test without the build tag quiet. "make proof" runs such tests one package at a time, and without the race detector.
+// It leaves out the long tests of their packages with -short, so a test that calls Need must not ask testing.Short.
+func Need(t testing.TB) {
 	t.Helper()
-	if testing.Short() || flag.Lookup("test.run").Value.String() == "" {
-		t.Skip("it needs a quiet machine: use make proof, or -run without -short")
+	if !wanted {
+		t.Skip("it needs a quiet machine: use make proof STAGE=quiet, or -tags quiet")
 	}
 }

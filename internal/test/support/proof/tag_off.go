@@ -1,0 +1,6 @@
+//go:build !proof
+
+package proof
+
+// Wanted reports whether the build tag proof is set.
+const Wanted = false
