@@ -15,6 +15,9 @@ import (
 
 // TestPageOfALargeSite: with 1,000 VMs, all probes of which fail, each page stays below 100 KB, and every VM is on one of them.
 func TestPageOfALargeSite(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	e, file := start(t, &fakeTargets{})
 	head, _, _ := strings.Cut(inventory, "      - name: SQL01")

@@ -14,6 +14,9 @@ import (
 // TestAnAddressIsNoIdentity: addresses that lead to another machine do not make that machine the configured one. A failover cluster
 // instance has a name of its own, wherever it runs.
 func TestAnAddressIsNoIdentity(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	const sql01, sql02 = "SQL01/MSSQLSERVER", "SQL02/MSSQLSERVER"
 	for _, tt := range []struct {
 		name, module, target string

@@ -59,6 +59,9 @@ var absent = map[string]string{
 // TestRulesReadWhatIsExported probes all targets of a healthy lab. Every series that the rules select must exist with the selected labels.
 // State sets contain all their states, so this also covers faults.
 func TestRulesReadWhatIsExported(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		spec := withServices()
 		spec.AvailabilityGroups = []model.AvailabilityGroup{{Name: "AG1", Replicas: []string{"SQL01/MSSQLSERVER", "SQL02/MSSQLSERVER"}}}

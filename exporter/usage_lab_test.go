@@ -13,6 +13,9 @@ import (
 
 // TestWhatAHostIsAskedInAMinute scrapes 48 VMs on 3 hosts as often as Prometheus does at the speed standard.
 func TestWhatAHostIsAskedInAMinute(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		spec := model.Default(model.Quick()).Sized(48, 3)
 		s := serveSpec(t, spec, lab.ConfigOptions{})

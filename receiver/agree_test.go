@@ -162,6 +162,9 @@ func (t theatre) firing(w simulate.Sight, steps []simulate.ScriptStep) overview.
 // somebody, the dashboards, the console, hypervigilctl and the API agree on whether SQL Server works, and on who acts next. With -short, each
 // is played in one mode.
 func TestEverythingSaysTheSame(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	faults := model.Faults()
 	var stories [][]simulate.ScriptStep
@@ -416,6 +419,9 @@ func (m *moment) paged(t *testing.T, from prometheus.Gatherer) map[string]bool {
 // TestNoGreenWithoutALogin: a fault that stops logins does not leave a green headline for more than a minute, whether or not the exporter,
 // Prometheus or Alertmanager is stopped as well.
 func TestNoGreenWithoutALogin(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	s := newTheatre(t, "act")
 	// green plays a fault. It returns for how long a login was impossible, and for how long of that the headline was green.

@@ -17,6 +17,9 @@ import (
 
 // TestRecoveryOverHTTP restarts a crashed SQL Server on a cluster whose WinRM listens on HTTP, as Windows is installed.
 func TestRecoveryOverHTTP(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Run(t, config.NTLM.String(), func(t *testing.T) { recoverOverHTTP(t, config.NTLM, lab.Options{}) })
 	// A real KDC needs the real clock.
 	for scheme, options := range map[config.Scheme]func(*testing.T) lab.Options{

@@ -20,6 +20,9 @@ import (
 
 // TestALostLedgerPausesRecovery: a pause that an old copy of the ledger, or a new one, has forgotten must not be followed by a command.
 func TestALostLedgerPausesRecovery(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	for name, tt := range map[string]struct {
 		lose func(path, old string) error
 		want string // the reason of the receiver's own pause; empty: there is none
@@ -129,6 +132,9 @@ func TestAnUnansweredQuestionOutlivesARestart(t *testing.T) {
 
 // TestPrometheusRemembersALostDisk: without the ledger and the file beside it, only Prometheus knows that this is no first start.
 func TestPrometheusRemembersALostDisk(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		for _, known := range []bool{true, false} {
 			c := newChain(t, quickPolicy)

@@ -22,6 +22,9 @@ const outdatedFor = 10 * time.Second
 // follows the receiver's readings within 10 s, to the worse and to the better. TestEverythingSaysTheSame shows that all pages and commands
 // follow the overview.
 func TestTheNewestReadingWins(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	const begins, lasts, lingers = 20 * time.Second, 6 * time.Minute, 3 * time.Minute
 	for n, mode := range []string{"observe", "propose", "act"} {

@@ -128,6 +128,9 @@ func TestADeadServiceIsHealedOnce(t *testing.T) {
 
 // TestARestartForgetsNothing: what was accepted and decided before a restart is known afterwards, and not done again.
 func TestARestartForgetsNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		c := newChain(t, quickPolicy)
 		s := c.serve()
@@ -163,6 +166,9 @@ func TestARestartForgetsNothing(t *testing.T) {
 }
 
 func TestReload(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		c := newChain(t, quickPolicy)
 		s := c.serve()

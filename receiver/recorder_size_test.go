@@ -89,6 +89,9 @@ func (q quiet) answer(e incident.Effect, now time.Time) incident.Event {
 
 // TestTheSmallestRecordingKeepsHours of a quiet cluster with 70 VMs, and can still be replayed.
 func TestTheSmallestRecordingKeepsHours(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const smallest, span = 8 << 20, time.Hour

@@ -47,6 +47,9 @@ func leadWeekly(t *testing.T, to *alertmanager.Client, at string, lasts time.Dur
 }
 
 func TestTheWeeklyMessageIsSentOnce(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	const atOne = "Saturday 01:00 UTC" // virtual time begins on a Saturday, at midnight
 	for _, tt := range []struct {

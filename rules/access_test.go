@@ -59,6 +59,7 @@ func accessStories() serial {
 }
 
 func TestOneCauseLocksOutOfSeveralMachines(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	accessStories().play(t)
 }

@@ -12,6 +12,7 @@ import (
 // error, it warns of its resources, and its host has no processor time left in every other reading. Then what happens in a
 // healthy cluster happens to it, as all of its targets show that.
 func TestNoActingAlertFiresInWhatIsNoFault(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	playAll(t, acting, func(timing Timing) (time.Duration, []scenario) {
 		none, further := alike(timing)

@@ -133,6 +133,7 @@ func reads(exprs map[string]string, expr string, into map[string]bool) {
 // TestEveryAlertIsTestedInFourWays: every alert is silent while all is healthy and until its time has come, then fires, then resolves. It is
 // also silent in a situation that differs from a firing one in a single target.
 func TestEveryAlertIsTestedInFourWays(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	exprs := map[string]string{}
 	var alerts []string

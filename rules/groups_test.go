@@ -178,6 +178,7 @@ func groupStories() serial {
 
 // TestAvailabilityGroups: each fault raises one alert, however many replicas report it and whatever follows from it.
 func TestAvailabilityGroups(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	groupStories().play(t)
 }

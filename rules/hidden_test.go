@@ -190,11 +190,13 @@ func hiddenStories() serial {
 }
 
 func TestBackupsOfAvailabilityGroups(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	groupBackupStories().play(t)
 }
 
 func TestReplicasThatCallThemselvesHealthy(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	slowReplicaStories().play(t)
 }
@@ -205,6 +207,7 @@ func TestALostVolumeExplainsOnlyItsVMs(t *testing.T) {
 }
 
 func TestFaultsThatNothingMayHide(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	hiddenStories().play(t)
 }

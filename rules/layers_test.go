@@ -165,6 +165,7 @@ func readinessStories() serial {
 }
 
 func TestStoriesWithoutACluster(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	for name, stories := range map[string]serial{
 		"pages": layerStories(), "volumes": hostVolumeStories(), "trends": fillingHostVolumes(), "starts": startStories(),

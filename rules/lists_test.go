@@ -81,6 +81,7 @@ func listsIn(t *testing.T, path string, src any) []string {
 }
 
 func TestNoOtherPackageListsAlerts(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	read := 0
 	err := filepath.WalkDir("..", func(path string, entry fs.DirEntry, err error) error {

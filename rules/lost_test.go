@@ -137,6 +137,7 @@ func TestOneLostScrapeRaisesNoAlert(t *testing.T) {
 // TestTheHourlyJobFailsTwice: the used space of the databases is read once an hour. An alert follows if that fails twice in a row, although SQL
 // Server answers.
 func TestTheHourlyJobFailsTwice(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	timing, err := Standard.Timing()
 	if err != nil {

@@ -653,6 +653,7 @@ func with(f *fakeCluster, change func(f *fakeCluster)) *fakeCluster {
 // TestNotices evaluates at the interval of the group of these alerts. It includes the recovery alerts, because some notices are silent
 // while one of those fires.
 func TestNotices(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	playAll(t, slices.Concat(acting, notices), func(timing Timing) (time.Duration, []scenario) {
 		return timing.TellEvaluation, noticeScenarios(timing)

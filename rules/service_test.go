@@ -377,6 +377,7 @@ func serviceScenarios() []scenario {
 
 // TestServices uses the rules of the standard speed, because services are probed equally often at both.
 func TestServices(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	timing, err := Standard.Timing()
 	if err != nil {

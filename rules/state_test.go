@@ -612,6 +612,7 @@ func missing() []scenario {
 // TestEveryAlertAboutTheStateFiresWhenItsTimeHasCome is for both speeds, whose rules about it are the same ones: it evaluates
 // them at the interval of the slower one, because they are about minutes.
 func TestEveryAlertAboutTheStateFiresWhenItsTimeHasCome(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	timing, err := Standard.Timing()
 	if err != nil {

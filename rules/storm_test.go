@@ -71,6 +71,7 @@ func stormStories() serial {
 }
 
 func TestAStormIsOnePage(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	stormStories().play(t)
 }

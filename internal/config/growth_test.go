@@ -42,6 +42,9 @@ func TestAFileCostsWhatItIsLong(t *testing.T) {
 
 // TestAliasesCostNoMoreThanTheirLimit: a shared list is decoded again for each alias.
 func TestAliasesCostNoMoreThanTheirLimit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	growthtest.Linear(t, 300, func(n int) func() {
 		text := "clusters:\n  - name: c\n    virtual_machines:\n      - name: SQL1\n        sql_servers: &s\n" +
 			strings.Repeat("          - {instance: I, address: a, credential: sql}\n", 1000) + strings.Repeat("      - {name: x, sql_servers: *s}\n", n)

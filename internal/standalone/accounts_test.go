@@ -21,6 +21,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 )
 
 // twoGuests is a small site: SQL01 on HV1, and SQL02 on HV2.
@@ -120,6 +121,7 @@ func TestEachPasswordReachesOnlyItsMachines(t *testing.T) {
 
 // TestAPlannedChangeOfAPasswordPagesNobody takes the time, the entry and the commands from the manual.
 func TestAPlannedChangeOfAPasswordPagesNobody(t *testing.T) {
+	proof.Need(t)
 	ostest.CacheDir(t)
 	_, section, _ := strings.Cut(string(must(docs.Manual.ReadFile("guides/accounts.md"))), "## Change a password")
 	section, _, _ = strings.Cut(section, "\n## ")

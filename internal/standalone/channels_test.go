@@ -18,6 +18,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/neighbours"
 	"github.com/hypervigil/hypervigil/internal/lab/wire"
 	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 )
 
 const (
@@ -172,6 +173,7 @@ func passwordChanges(c *channels) (repair func()) {
 }
 
 func TestAFailingChannelIsReportedAndLosesNothing(t *testing.T) {
+	proof.Need(t)
 	mail := func(c *channels) service { return c.server }
 	chat := func(c *channels) service { return c.chat }
 	proxy := func(c *channels) service { return c.proxy }

@@ -16,6 +16,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 	"github.com/hypervigil/hypervigil/internal/ui/ctl"
 )
 
@@ -112,6 +113,7 @@ func (r *reader) readRules() {
 
 // TestEveryPrintedCommandWorks in an installation that differs from the usual one in program, folder, port and approvers.
 func TestEveryPrintedCommandWorks(t *testing.T) {
+	proof.Need(t)
 	ostest.CacheDir(t)
 	t.Setenv("USER", "ada")
 	needApproval := func(dir string) {

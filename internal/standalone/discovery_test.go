@@ -17,6 +17,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 )
 
 // discover replaces hypervigil.yml with that of "serve NODE", and allows recovery. Even the policy observed acts, so that only discovery
@@ -118,6 +119,7 @@ func renameBoth(vm, to string) []model.Change {
 }
 
 func TestDiscoveryFollowsVMs(t *testing.T) {
+	proof.Need(t)
 	changingSite().play(t, func(v *virtual) {
 		v.follows(20*time.Second, "SQL01 is now ERP-DB", renameBoth("SQL01", "ERP-DB")...)
 		v.follows(40*time.Second, "SQL02 has left the cluster", model.Change{Kind: model.RemoveVM, VM: "SQL02"})
@@ -148,6 +150,7 @@ func TestDiscoveryFollowsVMs(t *testing.T) {
 }
 
 func TestDiscoveryFollowsNodesAndAddresses(t *testing.T) {
+	proof.Need(t)
 	s := changingSite()
 	s.spec.VMs[0].Instances = []string{config.DefaultInstance, "OLD"}
 	s.play(t, func(v *virtual) {

@@ -12,6 +12,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/lab/neighbours"
 	"github.com/hypervigil/hypervigil/internal/reporting/overview"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 	"github.com/hypervigil/hypervigil/rules"
 )
 
@@ -52,6 +53,7 @@ func TestTheAlarmReportsThatTheOnlyChannelFails(t *testing.T) {
 }
 
 func TestAChannelThatWorksReportsThoseThatFail(t *testing.T) {
+	proof.Need(t)
 	site{spec: model.Spec{}, mode: config.Act}.play(t, func(v *virtual) {
 		v.mail.Set(neighbours.Refuses)
 		v.within(10*time.Minute, "a page", func() bool { return len(v.sent()) > 0 })

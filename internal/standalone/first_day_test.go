@@ -9,9 +9,11 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 )
 
 func TestTheFirstDayDoesNotLookBroken(t *testing.T) {
+	proof.Need(t)
 	nobody := func(*virtual) string { return "" }
 	site{spec: twoGuests().Serving("SQL01", "SQLSERVERAGENT"), mode: config.Act, installed: true, notify: nobody}.play(t, func(v *virtual) {
 		// says checks status and the first page. A text that begins with ! must be missing.
@@ -47,6 +49,7 @@ func TestTheFirstDayDoesNotLookBroken(t *testing.T) {
 
 // TestARestartedHangIsOneEvent: the restart raises the alert about a stopped SQL Server, and stops the Agent.
 func TestARestartedHangIsOneEvent(t *testing.T) {
+	proof.Need(t)
 	site{spec: twoGuests().Serving("SQL01", "SQLSERVERAGENT"), mode: config.Act, installed: true}.play(t, func(v *virtual) {
 		v.cause(model.SQLHang, "SQL01")
 		incidents := 0

@@ -9,11 +9,13 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 	"github.com/hypervigil/hypervigil/rules"
 )
 
 // Only Prometheus and Alertmanager stand still here. TestTheProgramOutlastsItsClock pauses a whole process, but watches for a short time.
 func TestNoAlertEndsBecauseOfAPause(t *testing.T) {
+	proof.Need(t)
 	spec := model.Default(model.Quick())
 	spec.VMs = spec.VMs[:2]
 	site{spec: spec, mode: config.Observe}.play(t, func(v *virtual) {

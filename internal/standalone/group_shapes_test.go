@@ -11,6 +11,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 )
 
 var shapesFor = flag.Duration("shapes-for", 5*time.Minute, "how long healthy availability groups of every shape are monitored")
@@ -18,6 +19,7 @@ var shapesFor = flag.Duration("shapes-for", 5*time.Minute, "how long healthy ava
 // TestHealthyGroupsOfEveryShape: no alert fires, and none is on its way. Only the readiness may be pending for a while, because
 // the receiver has not read everything at its start.
 func TestHealthyGroupsOfEveryShape(t *testing.T) {
+	proof.Need(t)
 	spec := model.Spec{Cluster: "hv-lab", Profile: model.Paper()}.WithGroupShapes()
 	inVirtualTime(t, spec, config.Act, nil, func(v *virtual) {
 		find := func(query string) []any {

@@ -9,10 +9,12 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 )
 
 // TestDiscoverSeesEachChangeOfTheLab makes the changes while the program has its connections open.
 func TestDiscoverSeesEachChangeOfTheLab(t *testing.T) {
+	proof.Need(t)
 	steps := []struct {
 		change      model.Change
 		comes, goes string

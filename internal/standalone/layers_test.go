@@ -15,6 +15,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/meter"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 )
 
 // The times from a fault to its first command, as in a cluster. "make latency" measures their medians.
@@ -68,6 +69,7 @@ func (v *virtual) ordinaryDay(vm string) {
 }
 
 func TestLayersOtherMachineOnAnOrdinaryDay(t *testing.T) {
+	proof.Need(t)
 	eachMachine(t, "Express", func(t *testing.T, spec model.Spec, name string) {
 		withoutCluster(t, spec, nil, func(v *virtual) { v.ordinaryDay(name) })
 	})
@@ -97,12 +99,14 @@ func TestLayersOtherMachineHangs(t *testing.T) {
 }
 
 func TestLayersOtherMachineLosesPower(t *testing.T) {
+	proof.Need(t)
 	eachMachine(t, "counted placeholder", func(t *testing.T, spec model.Spec, name string) {
 		withoutCluster(t, spec, nil, func(v *virtual) { v.cause(model.PowerLoss, name).needsAnOperator(critical, "WindowsMachineDown") })
 	})
 }
 
 func TestLayersObservedHangAndThenNoPower(t *testing.T) {
+	proof.Need(t)
 	specs := map[string]model.Spec{model.PowerLoss: oneMachine(model.Variety{}), model.HostPowerOff: oneHost(1)}
 	observe := func(v *virtual) { v.replaceInFile("{mode: act}", "{mode: observe}") }
 	for _, fault := range variants(model.PowerLoss, model.HostPowerOff) {
@@ -141,6 +145,7 @@ func (e episode) needsAnOperator(parts ...string) {
 }
 
 func TestLayersStandaloneHostOnAnOrdinaryDay(t *testing.T) {
+	proof.Need(t)
 	withoutCluster(t, oneHost(1), nil, func(v *virtual) { v.ordinaryDay("SQL01") })
 }
 
@@ -155,6 +160,7 @@ func TestLayersStandaloneHostHealsAHang(t *testing.T) {
 }
 
 func TestLayersStandaloneHostResetsADeadGuest(t *testing.T) {
+	proof.Need(t)
 	spec := oneHost(1)
 	spec.Profile.Shortened = slices.Min(variants(5, 1))
 	withoutCluster(t, spec, nil, func(v *virtual) {
@@ -173,6 +179,7 @@ func TestLayersStandaloneHostResetsADeadGuest(t *testing.T) {
 }
 
 func TestLayersStandaloneHostStartsNoVM(t *testing.T) {
+	proof.Need(t)
 	for _, fault := range variants(model.VMOff, model.VMSaved) {
 		t.Run(fault, func(t *testing.T) {
 			withoutCluster(t, oneHost(1), nil, func(v *virtual) { v.cause(fault, "SQL01").needsAnOperator(critical, "Start-VM") })
@@ -181,10 +188,12 @@ func TestLayersStandaloneHostStartsNoVM(t *testing.T) {
 }
 
 func TestLayersStandaloneHostLosesPower(t *testing.T) {
+	proof.Need(t)
 	withoutCluster(t, oneHost(3), nil, func(v *virtual) { v.cause(model.HostPowerOff, "SQL01").needsAnOperator(critical, "HyperVHostDown") })
 }
 
 func TestLayersStandaloneHostAnnouncesAFullVolume(t *testing.T) {
+	proof.Need(t)
 	withoutCluster(t, oneHost(2), nil, func(v *virtual) {
 		low := v.cause(model.HostVolumeLow, "SQL01")
 		v.within(25*time.Minute, "a warning", func() bool { return len(low.pages()) > 0 })
@@ -241,6 +250,7 @@ func (v *virtual) runsOnSecondHost() {
 }
 
 func TestLayersReplicaIsFollowedAfterAFailover(t *testing.T) {
+	proof.Need(t)
 	withReplica(t, "own IDs", func(v *virtual) {
 		v.staysQuiet(0, allPages())
 		failover := v.cause(model.ReplicaFailover, "SQL01")
@@ -255,6 +265,7 @@ func TestLayersReplicaIsFollowedAfterAFailover(t *testing.T) {
 }
 
 func TestLayersStandaloneHostsFollowAMove(t *testing.T) {
+	proof.Need(t)
 	add := func(v *virtual) { v.add(v.addressOf("HV2").String() + " --to hv1") }
 	replicaOn := map[string]string{model.ReplicaFailover: "HV2"}
 	for _, how := range variants(model.MoveByHand, model.ReplicaFailover) {
@@ -274,6 +285,7 @@ func TestLayersReplicaRunsBesideItsOriginal(t *testing.T) {
 }
 
 func TestLayersReplicaIsRecoveredBesideADeadHost(t *testing.T) {
+	proof.Need(t)
 	withReplica(t, "same IDs", func(v *virtual) {
 		v.cause(model.HostPowerOff, "SQL01")
 		v.cause(model.ReplicaFailover, "SQL01").staysUntouched(6 * time.Minute)
@@ -288,6 +300,7 @@ func smallCluster() model.Spec { return model.Default(model.Paper()).Sized(1, 2)
 
 // The VM runs on, which is the worst case: everything but the cluster would allow a command.
 func TestLayersStayIfTheClusterStops(t *testing.T) {
+	proof.Need(t)
 	firstDay(t, smallCluster(), nil, func(v *virtual) {
 		v.isReady()
 		v.lab.With(func(m *model.Model) {
@@ -308,6 +321,7 @@ func TestLayersStayIfTheClusterStops(t *testing.T) {
 }
 
 func TestLayersTooLowForAClusteredVM(t *testing.T) {
+	proof.Need(t)
 	for name, edit := range map[string]func(*virtual){
 		"of the VM":    func(v *virtual) { v.substitute(`      - name: SQL01.*\n`, "$0        runs_on: host\n") },
 		"of the entry": func(v *virtual) { v.substitute(`  - name: hv-lab.*\n`, "$0    runs_on: host\n") },
@@ -329,6 +343,7 @@ func TestLayersTooLowForAClusteredVM(t *testing.T) {
 
 // The program outlives the dead guest here, so that it has every reason for a reset.
 func TestLayersWithHypervigilInTheMachine(t *testing.T) {
+	proof.Need(t)
 	for _, layer := range variants(config.LayerHost, config.LayerWindows, config.LayerCluster) {
 		t.Run(layer.String(), func(t *testing.T) {
 			moveIn := func(v *virtual) { v.network.Local = []netip.Addr{v.addressOf("SQL01")} }
@@ -348,6 +363,7 @@ func TestLayersWithHypervigilInTheMachine(t *testing.T) {
 }
 
 func TestLayersInTheCheckup(t *testing.T) {
+	proof.Need(t)
 	for _, spec := range []model.Spec{oneHost(1), model.Single(model.Paper())} {
 		firstDay(t, spec, nil, func(v *virtual) {
 			name, credentials, err := v.lab.Discovery()
@@ -374,6 +390,7 @@ func (v *virtual) beside(other *lab.Lab, spec model.Spec) *lab.Lab {
 }
 
 func TestLayersMixInOneFile(t *testing.T) {
+	proof.Need(t)
 	spec := model.Default(model.Paper()).Sized(2, 2)
 	spec.VMs[1].RunsOn = config.LayerHost
 	var branch, plant *lab.Lab

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 )
 
 // everyKindOfChannel sends each message by mail, and to the pager in the formats of all other channels.
@@ -63,6 +64,7 @@ func linksIn(text string) []string {
 }
 
 func TestEveryLinkOfAMessageWorks(t *testing.T) {
+	proof.Need(t)
 	const console = "https://hypervigil.corp.example"
 	external := func(_ *virtual, o *Options) { o.URL = console }
 	site{spec: cluster(model.Fault{}), mode: config.Act, notify: everyKindOfChannel, flags: external}.play(t, func(v *virtual) {
@@ -93,6 +95,7 @@ func TestEveryLinkOfAMessageWorks(t *testing.T) {
 }
 
 func TestAConsoleOnLoopbackGetsNoLinks(t *testing.T) {
+	proof.Need(t)
 	loopback := func(_ *virtual, o *Options) { o.URL = "http://127.0.0.1:9878" }
 	site{spec: cluster(model.Fault{}), mode: config.Act, notify: everyKindOfChannel, flags: loopback}.play(t, func(v *virtual) {
 		for channel, text := range v.messagesOfAnEvening() {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 	"github.com/hypervigil/hypervigil/rules"
 )
 
@@ -77,6 +78,15 @@ var usualStories = map[string][]string{
 	},
 }
 
+// basicStories are those of usualStories that run without the tag proof too: a recovery, and a page in each situation.
+var basicStories = map[string][]string{
+	acting:         {model.ServiceCrash, model.SQLHang, model.ServiceLogonFailure},
+	observing:      {model.GuestHang},
+	noExporter:     {model.ServiceCrash},
+	noPrometheus:   {model.WebStop},
+	noAlertmanager: {model.ServiceCrash},
+}
+
 // TestOneFaultOnePage: an operator who is needed is paged once, within 2 min of the moment when Hypervigil knows it, and the first step
 // helps. Nobody is called if the console needs nobody. A stopped exporter or Prometheus is a fault with a page of its own.
 func TestOneFaultOnePage(t *testing.T) {
@@ -90,6 +100,9 @@ func TestOneFaultOnePage(t *testing.T) {
 				mode = config.Observe
 			}
 			t.Run(f.Name+"/"+situation, func(t *testing.T) {
+				if !slices.Contains(basicStories[situation], f.Name) {
+					proof.Need(t)
+				}
 				inVirtualTime(t, cluster(f), mode, nil, func(v *virtual) { v.countPages(f, situation) })
 			})
 		}
@@ -213,6 +226,7 @@ func (v *virtual) firstStep(p page) {
 
 // TestNoSignOfPrometheus: Alertmanager goes on repeating the Watchdog, which must not count.
 func TestNoSignOfPrometheus(t *testing.T) {
+	proof.Need(t)
 	inVirtualTime(t, cluster(model.Fault{}), config.Act, nil, func(v *virtual) {
 		if code, out := v.command("hypervigil status"); code != 0 || !strings.Contains(out, "alerts arriving") {
 			v.t.Fatalf("status before: %d, %s", code, out)
@@ -233,6 +247,7 @@ func TestNoSignOfPrometheus(t *testing.T) {
 
 // TestTheRulesComeBack: the receiver's own alert starts no recovery, and the rules do not page again for the same fault.
 func TestTheRulesComeBack(t *testing.T) {
+	proof.Need(t)
 	inVirtualTime(t, cluster(model.Fault{}), config.Observe, nil, func(v *virtual) {
 		v.exporterStopped.Store(true)
 		crash := must(v.lab.Inject(model.Request{Fault: model.ServiceCrash, VM: "SQL01"}))
@@ -255,6 +270,7 @@ func TestTheRulesComeBack(t *testing.T) {
 
 // TestTheExporterStopsDuringAnIncident: the alert of the rules ends, so that the incident waits in vain.
 func TestTheExporterStopsDuringAnIncident(t *testing.T) {
+	proof.Need(t)
 	inVirtualTime(t, cluster(model.Fault{}), config.Act, nil, func(v *virtual) {
 		must(v.lab.Inject(model.Request{Fault: model.GuestHang, VM: "SQL01"}))
 		v.within(2*time.Minute, "an incident", func() bool { return len(v.overview().Causes) > 0 })

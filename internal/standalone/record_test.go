@@ -13,6 +13,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 	"github.com/hypervigil/hypervigil/internal/reporting/report"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 )
 
 func (v *virtual) monthlyReport() (r report.Report) {
@@ -64,6 +65,7 @@ func TestTheReportSaysWhatHappened(t *testing.T) {
 }
 
 func TestTheHeadlineFollowsTheNewestReading(t *testing.T) {
+	proof.Need(t)
 	const agent = "SQLSERVERAGENT"
 	site{spec: twoGuests().Serving("SQL02", agent), mode: config.Act}.play(t, func(v *virtual) {
 		says := func(text string) bool {

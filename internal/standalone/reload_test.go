@@ -16,6 +16,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 )
 
 // editFile replaces the first match of a pattern in hypervigil.yml.
@@ -63,6 +64,7 @@ func (v *virtual) commandsTo(vm string) int { return len(v.lab.Counters().VMs[vm
 
 // TestWhatIsNoLongerListedEndsAtOnce removes things whose alerts fire, and which have engaged the storm brake.
 func TestWhatIsNoLongerListedEndsAtOnce(t *testing.T) {
+	proof.Need(t)
 	spec := model.Default(model.Quick()).Serving("SQL03", "W3SVC")
 	inVirtualTime(t, spec, config.Act, nil, func(v *virtual) {
 		for _, vm := range []string{"SQL01", "SQL02", "SQL04"} {
@@ -114,6 +116,7 @@ func twoVMs() model.Spec {
 
 // TestAClusterThatIsRemovedDuringARestartEnds: the alerts of the last run are restored, and the history has its series.
 func TestAClusterThatIsRemovedDuringARestartEnds(t *testing.T) {
+	proof.Need(t)
 	const silent = "  - {name: old, reader: winrm-reader, operator: winrm-operator, guest_operator: guest-operator, " +
 		"nodes: [{name: OLD1, addresses: ['127.0.0.1:1']}], virtual_machines: [{name: SQL09, " +
 		"sql_servers: [{instance: MSSQLSERVER, address: '127.0.0.1:2', credential: sql-monitor}]}]}\n"
@@ -130,6 +133,7 @@ func TestAClusterThatIsRemovedDuringARestartEnds(t *testing.T) {
 
 // TestASeparatePrometheusDoesNotPageForARemovedVM reloads only the exporter, so that the rules see all series.
 func TestASeparatePrometheusDoesNotPageForARemovedVM(t *testing.T) {
+	proof.Need(t)
 	inVirtualTime(t, twoVMs(), config.Act, nil, func(v *virtual) {
 		v.unlist("SQL02")
 		check(t, v.exporter.Reload())
@@ -143,6 +147,7 @@ func TestASeparatePrometheusDoesNotPageForARemovedVM(t *testing.T) {
 }
 
 func TestAnEditAppliesToWhatHasBegun(t *testing.T) {
+	proof.Need(t)
 	inVirtualTime(t, twoVMs(), config.Observe, nil, func(v *virtual) {
 		edit := func(pattern, with string) string {
 			v.editFile(pattern, with)

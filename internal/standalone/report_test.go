@@ -14,11 +14,13 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/reporting/report"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 	"github.com/hypervigil/hypervigil/internal/test/support/yamlmerge"
 )
 
 // TestFollowingTheAdviceOfTheReport sets its lines in the file that "serve NODE" wrote, and causes the same faults again.
 func TestFollowingTheAdviceOfTheReport(t *testing.T) {
+	proof.Need(t)
 	spec := model.Default(model.Paper())
 	spec.VMs = spec.VMs[:4] // SQL02 and SQL04 share a host
 	spec.VMs[2].Instances = spec.VMs[2].Instances[:1]

@@ -9,10 +9,12 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 )
 
 // TestARetryAlsoFreesTheExporter: the exporter holds a rejected password back too, until the receiver says that it works again.
 func TestARetryAlsoFreesTheExporter(t *testing.T) {
+	proof.Need(t)
 	inVirtualTime(t, cluster(model.Fault{}), config.Act, nil, func(v *virtual) {
 		refused := func() bool {
 			return strings.Contains(v.get("/prometheus/api/v1/alerts"), "HypervigilCredentialRefused")

@@ -10,6 +10,7 @@ import (
 	"github.com/hypervigil/hypervigil/docs"
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 )
 
 // runbookShows runs a command of a runbook, and looks for what the runbook promises.
@@ -29,6 +30,7 @@ func (v *virtual) runbookShows(alert, command string, wants ...string) {
 
 // TestRunbooksShowTheFault without PromQL. Most faults add up, so that one short story has them all.
 func TestRunbooksShowTheFault(t *testing.T) {
+	proof.Need(t)
 	withWriteProbe := func(v *virtual) string {
 		return mailAndPager(v) + "\nexporter: {modules: {writes: {prober: mssql, timeout: 4s, collectors: [write_probe]}}}\n"
 	}

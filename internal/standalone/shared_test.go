@@ -138,6 +138,9 @@ func TestSharedRoutesNeedTheSignIn(t *testing.T) {
 }
 
 func TestSharedPeopleComeAndGo(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	s := share(t, sharedURL)
 	grace := newBrowser(t, s.transport()).open(sharedURL).signIn("Grace", s.password).shows("SQL01")
@@ -164,6 +167,9 @@ func TestSharedPeopleComeAndGo(t *testing.T) {
 }
 
 func TestSharedFilesThatAreDamagedOpenNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	s := share(t, sharedURL)
 	file := config.ConsoleFile(s.file)
@@ -249,6 +255,9 @@ func (b *browser) worksBelow(origin string) {
 }
 
 func TestAPathBehindAProxy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for name, removed := range map[string]string{"keeps the path": "", "removes the path": "/hv"} {
 		t.Run("external-url, "+name, func(t *testing.T) {
@@ -274,6 +283,9 @@ func TestAPathBehindAProxy(t *testing.T) {
 }
 
 func TestReloadSaysWhatChanged(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	chat, _ := hookServer(t)
 	_, file := newLab(t, "notify: {news: {webhook_configs: [{url: '"+chat+"/SECRET'}]}}\n")

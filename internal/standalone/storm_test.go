@@ -10,6 +10,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 )
 
 // crowdedHost has three VMs on HV1. If they all fail, the storm brake engages.
@@ -29,6 +30,7 @@ func (v *virtual) pageNames() (names []string) {
 }
 
 func TestADeadHostWithManyVMsIsOnePage(t *testing.T) {
+	proof.Need(t)
 	inVirtualTime(t, crowdedHost(), config.Act, nil, func(v *virtual) {
 		fault := must(v.lab.Inject(model.Request{Fault: model.HostMainboard, Node: "HV1"}))
 		var titles []string
@@ -53,6 +55,7 @@ func TestADeadHostWithManyVMsIsOnePage(t *testing.T) {
 }
 
 func TestTheVMsOfADeadHostPageIfTheyStayDown(t *testing.T) {
+	proof.Need(t)
 	spec := crowdedHost()
 	spec.Profile.Resiliency = time.Hour
 	inVirtualTime(t, spec, config.Act, nil, func(v *virtual) {
@@ -66,6 +69,7 @@ func TestTheVMsOfADeadHostPageIfTheyStayDown(t *testing.T) {
 }
 
 func TestAStormWithoutALostNodePagesAtOnce(t *testing.T) {
+	proof.Need(t)
 	spec := crowdedHost()
 	inVirtualTime(t, spec, config.Act, nil, func(v *virtual) {
 		for _, vm := range spec.VMs {
@@ -77,6 +81,7 @@ func TestAStormWithoutALostNodePagesAtOnce(t *testing.T) {
 
 // The alerts about guests do not begin together, so the storm brake is engaged before the last one fires.
 func TestAStormOnWorkingHostsIsOnePage(t *testing.T) {
+	proof.Need(t)
 	spec := crowdedHost()
 	inVirtualTime(t, spec, config.Act, nil, func(v *virtual) {
 		var faults []string

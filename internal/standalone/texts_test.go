@@ -18,6 +18,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/reporting/overview"
+	"github.com/hypervigil/hypervigil/internal/test/support/proof"
 )
 
 var (
@@ -236,6 +237,7 @@ func (r *visitor) mistakes() {
 }
 
 func TestTextsOfASingleMachine(t *testing.T) {
+	proof.Need(t)
 	visit(t, model.Single(model.Paper()), []*regexp.Regexp{clusterWord, hostAction}, func(r *visitor) {
 		r.seesNothingWrong("MES01")
 		r.mistakes()
@@ -252,6 +254,7 @@ func TestTextsOfASingleMachine(t *testing.T) {
 }
 
 func TestTextsOfStandaloneHosts(t *testing.T) {
+	proof.Need(t)
 	visit(t, model.Branch(model.Paper()), []*regexp.Regexp{clusterWord}, func(r *visitor) {
 		r.seesNothingWrong("SQL11")
 		r.mistakes()
@@ -275,6 +278,7 @@ func TestTextsOfStandaloneHosts(t *testing.T) {
 }
 
 func TestTheLossOfAClusterSaysNothingAboutOtherMachines(t *testing.T) {
+	proof.Need(t)
 	spec := cluster(model.Fault{})
 	instances := spec.VMs[0].Instances
 	spec.VMs = append(spec.VMs,

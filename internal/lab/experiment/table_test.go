@@ -11,6 +11,9 @@ import (
 
 // TestEveryRowHolds plays every row of the table in virtual time, with the white paper's durations.
 func TestEveryRowHolds(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	list, err := drill.Scenarios()
 	if err != nil {

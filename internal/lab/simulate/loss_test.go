@@ -11,6 +11,9 @@ import (
 
 // TestALostLedgerAndAClockSetBack plays only such schedules, because few of the others are.
 func TestALostLedgerAndAClockSetBack(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	b := bare(t)
 	reached := map[string]int{}

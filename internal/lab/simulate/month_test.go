@@ -191,6 +191,9 @@ func firstOutage(t *testing.T, r report.Report) report.Outage {
 
 // TestWhatWouldHaveBeenDoneIsDone plays the same faults in mode observe and in mode act.
 func TestWhatWouldHaveBeenDoneIsDone(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for fault, stage := range map[string]history.Stage{
 		model.ServiceCrash: history.WouldAct, model.SQLHang: history.WouldAct, model.SQLHangBusy: history.WouldAct,

@@ -54,6 +54,9 @@ func play(lines [][]byte) func(func([]byte, error) bool) {
 // TestAReplayDecidesTheSame: the same recording, code and configuration lead to the same decisions, even with crashes, lost
 // answers and a failing ledger. The replay ends in the same state as the receiver did.
 func TestAReplayDecidesTheSame(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	b := bare(t)
 	crashes, decided := 0, 0

@@ -65,6 +65,9 @@ func today(t *testing.T) *Stage {
 // turn for 25 min. Only another crash of SQL Server counts as a failed action, which blocks recovery of the VM. After any
 // other fault, a crash two hours later is repaired.
 func TestASecondFaultIsAStoryOfItsOwn(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	stage := today(t)
 	relapses := map[string]bool{model.ServiceCrash: true, model.ServiceLogonFailure: true}
@@ -89,6 +92,9 @@ func TestASecondFaultIsAStoryOfItsOwn(t *testing.T) {
 
 // TestAFaultBeforeTheProofIsNoFailure: another fault happens while SQL Server starts, or before it is confirmed healthy.
 func TestAFaultBeforeTheProofIsNoFailure(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	stage := today(t)
 	starts, serves := 6*time.Second, 14*time.Second
@@ -114,6 +120,9 @@ func TestAFaultBeforeTheProofIsNoFailure(t *testing.T) {
 
 // TestWhatWasSoBeforeIsNoFailure: a restart does not fail because of something that was wrong before SQL Server crashed.
 func TestWhatWasSoBeforeIsNoFailure(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	stage := today(t)
 	for _, fault := range []string{
@@ -137,6 +146,9 @@ func TestWhatWasSoBeforeIsNoFailure(t *testing.T) {
 
 // TestARelapseIsTheSameFault: another fault happens ten seconds after SQL Server was confirmed healthy, and lasts 25 min.
 func TestARelapseIsTheSameFault(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	stage := today(t)
 	vm := evidence.VM{Cluster: stage.base.spec.Cluster, Name: "SQL01"}

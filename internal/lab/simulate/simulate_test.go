@@ -12,7 +12,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 )
 
-// TestSchedules plays the same schedules for every commit. They follow those of "make proof". "make simulate" draws new ones.
+// TestSchedules plays the same schedules for every commit. They follow those of "make test-long". "make simulate" draws new ones.
 func TestSchedules(t *testing.T) {
 	t.Parallel()
 	const seed = 10_001

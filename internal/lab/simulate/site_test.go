@@ -10,6 +10,9 @@ import (
 
 // TestEachChangeOfTheSite also shows that each event gets as far as the reload, with a crash before that and after it.
 func TestEachChangeOfTheSite(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	b := bare(t)
 	for _, layer := range config.Layers() {

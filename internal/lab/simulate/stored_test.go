@@ -21,6 +21,9 @@ func decodeStored(t *testing.T, text []byte) []stored {
 }
 
 func TestSchedulesThatOnceFailed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	text, err := os.ReadFile("testdata/failed.yml")
 	if err != nil {

@@ -31,6 +31,9 @@ func TestARestartIsNoSecondFault(t *testing.T) {
 // TestAllowingAServiceDoesNotDelayAHang: an operator allows the recovery of Agent again, just before the last reading that confirms a hang
 // is due. An earlier reading would end too soon, and another one would have to follow.
 func TestAllowingAServiceDoesNotDelayAHang(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	b := bare(t)
 	variant := slices.IndexFunc(b.list, func(b base) bool { return b.variant.name == "services under other policies" })

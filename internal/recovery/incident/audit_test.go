@@ -112,6 +112,9 @@ func TestTheRecordStaysWithinItsBound(t *testing.T) {
 
 // TestClosedIncidentsStayWithinTheirBounds: their number and the size of their records.
 func TestClosedIncidentsStayWithinTheirBounds(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for name, limit := range map[string]func(*harness){
 		"count": func(h *harness) { h.Config.Receiver.Retention.ClosedCount = 2 },

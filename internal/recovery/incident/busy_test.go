@@ -30,6 +30,9 @@ func TestADumpIsWaitedForAndNotForEver(t *testing.T) {
 
 // TestABackupThatDoesNotEndIsAPersons: SQL Server last reported a backup, and hangs for an hour.
 func TestABackupThatDoesNotEndIsAPersons(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w := readyHarness(t)
 	w.vms["SQL01"].sql.Backup = true

@@ -46,6 +46,9 @@ func TestAStartIsTriedAgainUntilTheDomainIsBack(t *testing.T) {
 }
 
 func TestTheTriesOfAStartEnd(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		then    func(*harness, *machine)

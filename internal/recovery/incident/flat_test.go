@@ -122,6 +122,9 @@ func cost(t testing.TB, n int) (perDecision, perIncident float64) {
 // within 20 %. It compares memory, because time varies on a busy computer, and a decision that looked at all other incidents
 // would show in both. It does not run in parallel, because other tests would change the result.
 func TestManyOpenIncidentsCostNoMoreEach(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	many := 2_000
 	if testing.Short() || raceDetector {
 		many = 1_000

@@ -13,6 +13,9 @@ import (
 // TestNothingIsGreenWithoutProof: no alert arrives in any of these cases, because the exporter is frozen, Prometheus or Alertmanager is
 // dead, or no rule starts a recovery. The pages still notice within a minute, and soon call an operator.
 func TestNothingIsGreenWithoutProof(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for _, tt := range []struct {
 		name  string

@@ -27,6 +27,9 @@ func (h *harness) sicken(vm, component string) {
 // TestAnInternalError: whether a component's error leads to an action depends on the policy's internal_level. SQL Server's
 // own report says when it is over.
 func TestAnInternalError(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	const terminate, start, stop = string(remedy.TerminateProcess), string(remedy.StartService), string(remedy.StopService)
 	restart := []string{stop + " SQLSERVERAGENT", terminate, start + " MSSQLSERVER", start + " SQLSERVERAGENT"}

@@ -43,6 +43,9 @@ func (h *harness) covered(node, vm string) bool {
 
 // It lasts longer than an incident may otherwise wait, and the receiver restarts.
 func TestAMaintenanceHoldsActionsUntilItsEnd(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w := readyHarness(t)
 	w.maintain(70*time.Minute, "", "SQL01")
@@ -113,6 +116,9 @@ func TestANodeCoversTheVMsThatRunOnIt(t *testing.T) {
 }
 
 func TestTheEndOfAMaintenanceNamesWhatIsNotAsBefore(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		before, during func(*harness)

@@ -36,6 +36,9 @@ func (h *harness) enlarge(m *machine) {
 // TestALiveMigrationIsGivenItsTime: in the cluster's queue, as long as the VM's memory takes, and while it makes progress. A
 // stuck one is cancelled; one that completes at that moment counts as done.
 func TestALiveMigrationIsGivenItsTime(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	cancel := string(remedy.CancelOperation)
 	for name, tt := range map[string]struct {

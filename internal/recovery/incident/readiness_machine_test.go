@@ -103,6 +103,9 @@ func (h *harness) heals(fault evidence.Fault) bool {
 
 // TestReadyMeansHealedAtEachSpeed, and "not ready" names the query.
 func TestReadyMeansHealedAtEachSpeed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	const ms, s = time.Millisecond, time.Second
 	query := regexp.MustCompile(`Win32_[A-Z]|Msvm_[A-Z]|MSCluster_[A-Z]`)
@@ -175,6 +178,9 @@ func TestANodeIsTriedForAllItsVMs(t *testing.T) {
 
 // TestARightThatIsMissingOrUnknownPreventsNoCommand: the readiness check names it, and Windows decides.
 func TestARightThatIsMissingOrUnknownPreventsNoCommand(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for _, cure := range cures {
 		for _, access := range []evidence.Access{evidence.Missing, evidence.AccessUnknown} {
@@ -211,6 +217,9 @@ func TestASiteThatOnlyObservesNeedsItsRightsLater(t *testing.T) {
 
 // TestADeniedCommandCountsForEveryVM although each guest reports that the account is an administrator.
 func TestADeniedCommandCountsForEveryVM(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	const ready, denied, unknown = "ready", "denied", "unknown"
 	for name, test := range map[string]struct {

@@ -13,6 +13,9 @@ import (
 
 // TestAnAlertThatFiresAgainForgetsNoBackup: the guest hung during a backup, however late its alert arrives, and however often.
 func TestAnAlertThatFiresAgainForgetsNoBackup(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for _, late := range []time.Duration{0, 6 * time.Minute} {
 		w := newHarness(t, actPolicy+"      rungs: {reset_vm: propose}\n")

@@ -18,6 +18,9 @@ import (
 // TestAStarvedMachine, from its alert to its end: its SQL Server works all the time, so that only a live migration is
 // allowed.
 func TestAStarvedMachine(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	named := actPolicy + "      rungs: {live_migrate: act}\n"
 	move := []string{string(remedy.MoveGroup) + " live_migration to HV2"}
@@ -95,6 +98,9 @@ func TestAStarvedGuestIsOfferedToNobody(t *testing.T) {
 
 // TestTheBalancerIsLetToActFirst: the cluster has half an hour, and the incident ends if its balancer helps.
 func TestTheBalancerIsLetToActFirst(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for _, acts := range []bool{true, false} {
 		w := newHarness(t, actPolicy+"      rungs: {live_migrate: act}\n")

@@ -14,6 +14,9 @@ import (
 
 // TestASiteWithALoginIsRecoveredTwice: its status is the same before a crash and after the start, so the start has not failed.
 func TestASiteWithALoginIsRecoveredTwice(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for _, status := range []int{302, 401, 404} {
 		t.Run(fmt.Sprint(status), func(t *testing.T) {
@@ -97,6 +100,9 @@ func TestTheReceiverWaitsAsLongAsTheExporter(t *testing.T) {
 
 // TestADeliberateStopHoldsAHangBackForAnHourAtMost: nobody is going to start that SQL Server.
 func TestADeliberateStopHoldsAHangBackForAnHourAtMost(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w := serviceHarness(t)
 	w.stopCleanly("SQL03")
@@ -111,6 +117,9 @@ func TestADeliberateStopHoldsAHangBackForAnHourAtMost(t *testing.T) {
 
 // TestAnOldFaultOfSQLServerExplainsNoNewHang: the site has worked without that SQL Server since.
 func TestAnOldFaultOfSQLServerExplainsNoNewHang(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w := serviceHarness(t)
 	w.stopCleanly("SQL03")

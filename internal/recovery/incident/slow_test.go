@@ -21,6 +21,9 @@ func slowHarness(t *testing.T, rungs string) *harness {
 
 // TestASlowSuccessIsNoFailure: a guest that installs updates or writes a dump shows its progress, and the VM stays armed.
 func TestASlowSuccessIsNoFailure(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		rung string
@@ -77,6 +80,9 @@ func TestAnOperatorsRestartIsNoLateSuccess(t *testing.T) {
 
 // TestAnOperatorsStartIsNoLateSuccess: the guest boots after a long update, but SQL Server only runs again because an operator starts it.
 func TestAnOperatorsStartIsNoLateSuccess(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for name, tt := range map[string]struct{ prevent, allow func(*machine) }{
 		"its password had expired": {func(m *machine) { m.service.NoLogon = true }, func(m *machine) { m.service.NoLogon = false }},
@@ -126,6 +132,9 @@ func TestAGuestThatRecoversByItselfIsNoLateSuccess(t *testing.T) {
 
 // TestASlowStartOfSQLServer shows its progress by the checkpoint of its service.
 func TestASlowStartOfSQLServer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for _, moves := range []bool{true, false} {
 		w := readyHarness(t)

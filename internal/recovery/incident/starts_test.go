@@ -21,6 +21,9 @@ const (
 
 // TestAStartThatFailedAtBootIsNoDeliberateStop, whatever it leaves behind, and even if an operator had stopped SQL Server before the boot.
 func TestAStartThatFailedAtBootIsNoDeliberateStop(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for _, leaves := range model.Leavings() {
 		for before, stopped := range map[string]bool{"it ran": false, "it was stopped": true} {
@@ -56,6 +59,9 @@ func TestAStartThatFailedAtBootIsNoDeliberateStop(t *testing.T) {
 
 // TestADeliberateStopStaysOne after a failed start, after a restart of the receiver, and when the log has lost its events.
 func TestADeliberateStopStaysOne(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w := readyHarness(t)
 	m := w.vms["SQL01"]

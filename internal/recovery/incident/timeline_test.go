@@ -13,6 +13,9 @@ import (
 
 // TestALongStoryKeepsItsNewestLines, in memory and on disk.
 func TestALongStoryKeepsItsNewestLines(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w := newHarness(t, "      mode: observe\n")
 	w.warm()

@@ -66,6 +66,9 @@ func TestAStartThatFailsIsExplainedByTheGuestsLogs(t *testing.T) {
 
 // TestAServiceThatNoRestartCures is left to an operator with the reason, because a reset of the VM would not help.
 func TestAServiceThatNoRestartCures(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for code, says := range map[uint32]string{
 		9: "program file of MSSQLSERVER was not found", 16: "being removed", 18: "depends on itself", 20: "the name MSSQLSERVER", 21: "settings of service MSSQLSERVER", 22: "account of MSSQLSERVER",

@@ -48,6 +48,9 @@ func TestWhatIsNotProvenHealthyEndsWithAPerson(t *testing.T) {
 
 // TestARecoveryThatGoesOn may take as long as it needs (G26); after ten minutes without progress an operator is called.
 func TestARecoveryThatGoesOn(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for _, until := range []time.Duration{40 * time.Minute, 12 * time.Minute} { // progress until then
 		w := readyHarness(t)
@@ -110,6 +113,9 @@ func TestALongRecoveryHoldsNobodyElse(t *testing.T) {
 // TestAWordOfAStopIsKept: SQL Server's event about a wanted stop is read once, and counts until the service runs, or for as
 // long as the policy says (G31). A later failed reading changes nothing.
 func TestAWordOfAStopIsKept(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	shut := func(h *harness) {
 		h.warm()
@@ -190,6 +196,9 @@ func TestWhatWasUnprovenBeforeDoesNotCount(t *testing.T) {
 
 // TestNotWorseIsHealthy: a state that an administrator chose, or an improvement, is no failure of a restart.
 func TestNotWorseIsHealthy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		before, after func(*machine)

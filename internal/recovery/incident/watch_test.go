@@ -12,6 +12,9 @@ import (
 // TestAFreeBudgetIsUsed: an incident that was blocked by a limit acts once the limit allows it, unless an operator has
 // acknowledged it.
 func TestAFreeBudgetIsUsed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for name, taken := range map[string]bool{"left alone": false, "taken over": true} {
 		t.Run(name, func(t *testing.T) {

@@ -31,6 +31,9 @@ func plain(h *harness) []string {
 // TestTheWhitePapersRemedy is a move and then a restart on the new node, also if the receiver restarts meanwhile. The restart
 // is sent once, and not if the move or somebody else has already done it.
 func TestTheWhitePapersRemedy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	tests := map[string]struct {
 		set   func(*harness)

@@ -15,6 +15,9 @@ import (
 
 // TestAvailabilityGroups: each fault is one finding, although both replicas report it. Healthy groups have none, even after a failover.
 func TestAvailabilityGroups(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		faults := []model.Request{
 			{Fault: model.GroupOffline},

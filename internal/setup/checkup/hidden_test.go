@@ -25,6 +25,9 @@ func wantFindings(t *testing.T, what string, o checkup.Options, want ...string) 
 
 // TestFaultsInEveryShapeOfGroup: a fault of a database is reported once, for the replica that writes it.
 func TestFaultsInEveryShapeOfGroup(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		l, o := start(t, cluster(1, 0).WithGroupShapes())
 		l.Alter(lab.Alteration{SQL: func(vm, _ string, s *sqlengine.Snapshot) {
@@ -74,6 +77,9 @@ func TestFaultsInEveryShapeOfGroup(t *testing.T) {
 }
 
 func TestTwoGroupsOfOneNameShareNoNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		spec := cluster(3, 4) // SQL01 and SQL04 are on HV1
 		spec.AvailabilityGroups = []model.AvailabilityGroup{

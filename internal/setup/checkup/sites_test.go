@@ -112,6 +112,9 @@ func TestAClusterOfOneNodeMissesNoOther(t *testing.T) {
 
 // TestSnapshotsAndEditions: their real problems are found.
 func TestSnapshotsAndEditions(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		spec := cluster(3, 5)
 		spec.VMs[0].Snapshots, spec.VMs[1].Snapshots, spec.VMs[2].Express = true, true, true

@@ -127,6 +127,9 @@ func TestConformanceOfTheLab(t *testing.T) {
 // TestReportIsTheSameForAllNames compares the reports of two clusters that differ only in their names. No name can get into a report then,
 // not even one that is a common word.
 func TestReportIsTheSameForAllNames(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		odd := model.Default(model.Quick())
 		odd.Cluster, odd.Nodes = "online", []string{"NODE", "STATE", "GAMMA-7"}

@@ -202,6 +202,9 @@ func TestMachinesWithoutHyperV(t *testing.T) {
 }
 
 func TestAReplicaIsNoNewVM(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	for _, ownIDs := range []bool{false, true} {
 		virtual.Run(t, fmt.Sprint(ownIDs), func(t *testing.T) {
 			spec := model.Branch(model.Quick())

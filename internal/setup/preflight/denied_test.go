@@ -15,6 +15,9 @@ import (
 // TestEachRight takes one right after the other away from an account that has all others. There is one finding, with the command that gives
 // this right.
 func TestEachRight(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		const (
 			reader, operator, guest = "hv-reader", "hv-operator", "hv-guest"

@@ -12,6 +12,9 @@ import (
 
 // TestWhatIsIntendedPasses: no setting can change these, so they are notes and no errors.
 func TestWhatIsIntendedPasses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	group, instance, alone := model.Default(model.Quick()), model.Default(model.Quick()), model.Default(model.Quick())
 	group.AvailabilityGroups = []model.AvailabilityGroup{{Name: "ag1", Replicas: []string{"SQL01/MSSQLSERVER", "SQL02/MSSQLSERVER"}}}
 	instance.VMs[1].Instances = nil

@@ -37,6 +37,9 @@ func wantOne(t *testing.T, r preflight.Report, want string) {
 }
 
 func TestWithoutACluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	single := model.Single(model.Quick())
 	branch := model.Branch(model.Quick())
 	for name, tt := range map[string]struct {

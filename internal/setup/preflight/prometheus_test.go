@@ -122,6 +122,9 @@ func (p *prometheus) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestPrometheus(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	tests := map[string]struct {
 		change func(*prometheus)
 		want   []string
@@ -209,6 +212,9 @@ func TestPrometheus(t *testing.T) {
 
 // TestPreflightSaysHowToGetLinks: rules that were generated earlier link to loopback, which is no better than no link.
 func TestPreflightSaysHowToGetLinks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		s := start(t, lab.Spec{})
 		for _, link := range []string{"", "http://127.0.0.1:9878/{{ $labels.vm }}"} {

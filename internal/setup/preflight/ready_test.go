@@ -28,6 +28,9 @@ func readerActs(c *config.Config) {
 
 // TestReadyMeansThatWindowsAcceptsTheCommand takes one right away, runs the readiness check, and then sends each kind of command.
 func TestReadyMeansThatWindowsAcceptsTheCommand(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	const guest, operator = "hv-guest", "hv-operator"
 	type named = map[evidence.Fault]string
 	inGuest := func(why string) named { return named{evidence.Service: why, evidence.Hang: why} }

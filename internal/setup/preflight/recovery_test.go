@@ -61,6 +61,9 @@ func TestWindowsDoesNotRestartSQLServer(t *testing.T) {
 }
 
 func TestRecoveryActionsThatDoHarm(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		once := model.Recovering(time.Second, restart, nothing)
 		once.Reset = 0 // each failure is the first one
@@ -89,6 +92,9 @@ func TestRecoveryActionsThatDoHarm(t *testing.T) {
 // TestRecoveryOfWhatAClusterManages: neither a failover cluster instance nor a replica of an availability group is to be restarted by
 // Windows.
 func TestRecoveryOfWhatAClusterManages(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		spec := model.Default(model.Quick())
 		spec.AvailabilityGroups = []model.AvailabilityGroup{{Name: "AG1", Replicas: []string{"SQL01/MSSQLSERVER", "SQL02/MSSQLSERVER"}, Automatic: true}}

@@ -12,6 +12,9 @@ import (
 
 // TestFullAccessByName: Grant-ClusterAccess gave the operator, who is no administrator, full access to the cluster.
 func TestFullAccessByName(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		s := start(t, model.Spec{})
 		for sid, known := range map[byte]bool{0x51: true, 0x52: false} { // S-1-5-21-1-2-3-1105 is the operator, and nobody knows the next one

@@ -57,6 +57,9 @@ func (v *victoriaMetrics) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestVictoriaMetrics(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	late := []string{"warning prometheus: VictoriaMetrics evaluates the rules on old data. | http://127.0.0.1:*" +
 		"-search.latencyOffset=1s, and vmalert with -rule.evalDelay=1s -remoteWrite.flushInterval=1s"}
 	for name, tt := range map[string]struct {

@@ -39,6 +39,7 @@ foreach ($name in $all.Keys) {
     foreach ($e in $errors) { "$name$($e.Message)" }
 }`
 	c := exec.CommandContext(t.Context(), pwsh, "-NoProfile", "-NonInteractive", "-Command", parse)
+	c.Env = append(c.Environ(), "HOME="+t.TempDir(), "POWERSHELL_TELEMETRY_OPTOUT=1")
 	c.Stdin = strings.NewReader(string(list))
 	if out, err := c.CombinedOutput(); err != nil || len(out) > 0 {
 		t.Errorf("%v\n%s", err, out)

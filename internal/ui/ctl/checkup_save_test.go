@@ -14,6 +14,9 @@ import (
 
 // TestCheckupKeepsOtherFiles: a check-up replaces only its own page, and says what it wrote and what it did not.
 func TestCheckupKeepsOtherFiles(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	ostest.CacheDir(t)
 	virtual.Test(t, func(t *testing.T) {
 		vars := serve(t, "--as-installed", "--era", "today")

@@ -44,6 +44,9 @@ func TestMain(m *testing.M) {
 
 // TestScripts runs the command against the receiver's own console, so that the two agree about the API.
 func TestScripts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata",

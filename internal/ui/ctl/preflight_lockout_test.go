@@ -31,12 +31,18 @@ import (
 // TestAWrongDomainPasswordLocksNoAccount: many domains lock an account after five wrong passwords. Exporter, receiver and preflight, started
 // together with a wrong one, send it four times at most.
 func TestAWrongDomainPasswordLocksNoAccount(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) { sendWrongPassword(t, 0) })
 }
 
 // TestASlowDomainLocksNoAccount is the same with a domain controller that needs three seconds to reject a password. Some programs may end
 // before the answer.
 func TestASlowDomainLocksNoAccount(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) { sendWrongPassword(t, 3*time.Second) })
 }
 

@@ -19,6 +19,9 @@ import (
 )
 
 func TestPreflight(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	ostest.CacheDir(t)
 	virtual.Test(t, func(t *testing.T) {
 		if runtime.GOOS != "linux" {

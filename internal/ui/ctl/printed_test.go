@@ -26,6 +26,9 @@ var values = regexp.MustCompile(`%(\[\d\])?[sqdv]|\{\{.*?\}\}`)
 // TestEveryPrintedCommandParses: the command lines in messages, findings, alerts and runbooks are those of the real parser, also
 // with the flags of an installation that needs them all.
 func TestEveryPrintedCommandParses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	// These are sentences about the program, or name a command without being a command line.
 	sentences := regexp.MustCompile(`^(started|does not answer|ledger move|silence)$`)

@@ -68,6 +68,9 @@ func TestARunbookNamesTheProgramThatPrintsIt(t *testing.T) {
 
 // TestAdviceToReloadNamesTheCommand: only the programs of a separate installation are reloaded in other ways.
 func TestAdviceToReloadNamesTheCommand(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	vague := regexp.MustCompile(`(?m).{0,40}(,| and| [tT]hen) reload( Hypervigil| again| the configuration|[.:,]|$)`)
 	for file, texts := range printedTexts(t) {

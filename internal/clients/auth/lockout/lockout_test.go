@@ -60,6 +60,9 @@ func probe(t *testing.T, g *Guard, d *directory, peer, secret string) error {
 
 // TestAWrongPasswordNeverLocksTheAccount, whenever the two programs start and one of them restarts.
 func TestAWrongPasswordNeverLocksTheAccount(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	const step = time.Minute // between two probes
 	for began := range 20 {  // minutes after a slot
@@ -392,6 +395,9 @@ func TestASecretThatWorkedAMomentAgoIsTriedAgainAtOnce(t *testing.T) {
 // TestAPasswordThatWasChangedNeverLocksTheAccount: both programs used it a moment before the change, which happens at any
 // minute of the hour.
 func TestAPasswordThatWasChangedNeverLocksTheAccount(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for _, scope := range []Scope{Machine, Domain} {
 		servers := map[Scope]int{Machine: 1, Domain: 12}[scope]
@@ -423,6 +429,9 @@ func TestAPasswordThatWasChangedNeverLocksTheAccount(t *testing.T) {
 
 // TestALateSecondTryNeverLocksTheAccount: one of the two programs sends nothing for some minutes after its first rejection.
 func TestALateSecondTryNeverLocksTheAccount(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for _, scope := range []Scope{Machine, Domain} {
 		for pause := range 30 { // minutes
@@ -479,6 +488,9 @@ func TestTwoFaultyMachinesOfThree(t *testing.T) {
 // TestARefusalAtAStart: a peer that has just started rejects the right password until it reaches its domain. One more try is
 // allowed after a minute. A password that changes during a restart, at any minute of the hour, does not lock its account.
 func TestARefusalAtAStart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	probeAtStart := func(t *testing.T, g *Guard, d *directory, secret string) error {
 		try, err := g.Try(t.Context(), "SQL01", secret)

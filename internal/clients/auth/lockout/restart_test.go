@@ -185,6 +185,9 @@ func TestACrashAfterABootKeepsTheSecondTry(t *testing.T) {
 
 // TestTwoLateSecondTriesLockNoAccount: the password has changed, and each program reaches the peer again at another time.
 func TestTwoLateSecondTriesLockNoAccount(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for _, scope := range []Scope{Machine, Domain} {
 		for exporterBack := 1; exporterBack < 55; exporterBack += 2 {
