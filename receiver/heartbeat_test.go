@@ -28,10 +28,12 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/config"
+	"github.com/hypervigil/hypervigil/internal/lab/wire"
 	"github.com/hypervigil/hypervigil/internal/ledger"
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 	"github.com/hypervigil/hypervigil/internal/reporting/overview"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // outside simulates an outside service on loopback. It records what it receives, and answers with status.
@@ -324,12 +326,6 @@ func TestAServiceThatHangsDelaysNothing(t *testing.T) {
 func TestACallThatIsNotTaken(t *testing.T) {
 	t.Parallel()
 	elsewhere := serveOutside(t)
-	over := make(chan struct{})
-	hanging := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-over }))
-	t.Cleanup(func() {
-		close(over)
-		hanging.Close()
-	})
 	answers := func(status int) string {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, elsewhere.URL+"/stolen", status)
@@ -362,18 +358,13 @@ func TestACallThatIsNotTaken(t *testing.T) {
 		"a check that is gone":    {says("OK (not found)"), nil, refusal{reason: dial.Protocol, status: 200, rejection: "not found"}},
 		"too many":                {says("OK (rate limited)\n"), nil, refusal{reason: dial.Protocol, status: 200, rejection: "rate limited"}},
 		"nobody listens":          {"http://" + servetest.Refusing(t), nil, refusal{reason: dial.Refused}},
-		"no answer":               {hanging.URL, nil, refusal{reason: dial.QueryTimeout}},
 		"an unknown authority":    {untrusted.URL, nil, refusal{reason: dial.TLS}},
 		"a proxy that wants more": {"https://service.example", proxy, refusal{reason: dial.Auth, status: 407, proxy: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			timeout := time.Minute // for a busy machine
-			if tt.want.reason == dial.QueryTimeout {
-				timeout = 2 * time.Second
-			}
 			for _, body := range [][]byte{nil, []byte("{}")} {
-				ctx, cancel := context.WithTimeout(t.Context(), timeout)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				got := caller(http.ProxyURL(tt.proxy))(ctx, config.NewSecret(tt.to+"/hunter2"), body)
 				cancel()
 				if got == nil {
@@ -391,6 +382,20 @@ func TestACallThatIsNotTaken(t *testing.T) {
 	t.Cleanup(func() {
 		if got := elsewhere.took(); len(got) > 0 {
 			t.Errorf("called elsewhere: %q", got)
+		}
+	})
+}
+
+func TestACallWithoutAnAnswer(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		to := config.NewSecret("http://" + virtual.Port(t, wire.Hung).Addr().String() + "/hunter2")
+		for _, body := range [][]byte{nil, []byte("{}")} {
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			got := caller(nil)(ctx, to, body)
+			cancel()
+			if got == nil || *got != (refusal{reason: dial.QueryTimeout}) || strings.Contains(got.Error(), "hunter2") {
+				t.Errorf("the call ends with %+v, want a time-out without the secret", got)
+			}
 		}
 	})
 }

@@ -9,7 +9,9 @@ import (
 	"github.com/go-kit/log"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/config"
+	"github.com/hypervigil/hypervigil/internal/lab/wire"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 )
@@ -38,8 +40,9 @@ func TestWhatRunsInAVirtualMachine(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if tt.guest == "here" {
-				if len(here) == 0 {
-					t.Skip("this machine has no address but the loopback")
+				if len(here) == 0 { // as in a network with only loopback
+					here = []netip.Addr{netip.MustParseAddr("192.0.2.5")}
+					defer dial.Divert(&wire.Memory{Local: here})()
 				}
 				tt.guest = here[0].String()
 			}
@@ -47,9 +50,6 @@ func TestWhatRunsInAVirtualMachine(t *testing.T) {
 			s.ids = nil
 			got, err := s.Self(t.Context(), evidence.VM{Cluster: "c", Name: "SQL01"})
 			if err != nil {
-				if strings.Contains(name, "does not exist") {
-					t.Skipf("no name server answers here: %v", err)
-				}
 				t.Fatal(err)
 			}
 			if diff := cmp.Diff(tt.want, got); diff != "" {

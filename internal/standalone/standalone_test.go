@@ -12,6 +12,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/lab"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
+	"github.com/hypervigil/hypervigil/internal/test/support/quiet"
 	bubble "github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
@@ -47,9 +48,7 @@ func TestHealsACrashAndFailsAVMOver(t *testing.T) {
 
 // The history cannot be written, the other files are damaged, and queries take all that they may.
 func TestHealsWithBrokenDataAndHeavyQueries(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes up to a minute") // and runs alone, because its queries take every core
-	}
+	quiet.Need(t) // its queries take every core
 	hook, pages := hookServer(t)
 	l, file := newLab(t, "history: {path: ada.token/history}\nnotify: {people: {webhook_configs: [{url: "+hook+"}]}}\n")
 	data := filepath.Join(filepath.Dir(file), "data")

@@ -12,7 +12,9 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/config"
+	"github.com/hypervigil/hypervigil/internal/lab/wire"
 	"github.com/hypervigil/hypervigil/internal/test/support/servetest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // listen returns the address of a listener. Without a function, nobody reads from its connections.
@@ -57,8 +59,6 @@ func TestTry(t *testing.T) {
 		"an error of the server":   {s.URL + "/503" + secret, dial.Protocol, 503, "HTTP status 503"},
 		"a redirect":               {s.URL + "/302" + secret, dial.Protocol, 302, "HTTP status 302"},
 		"a closed port of a URL":   {"http://" + servetest.Refusing(t) + "/" + secret, dial.Refused, 0, "nothing listens"},
-		"no answer":                {"http://" + silent + "/" + secret, dial.QueryTimeout, 0, "no answer in time"},
-		"no TLS handshake":         {"https://" + silent + "/" + secret, dial.QueryTimeout, 0, "handshake timed out"},
 		"the request is repeated":  {"http://" + echo + "/" + secret, dial.Protocol, 0, "invalid or incomplete response"},
 		"a URL that is not valid":  {"http://%zz/" + secret, dial.Other, 0, "unexpected error"},
 		"an open port":             {"tcp://" + silent, dial.Answered, 0, ""},
@@ -67,16 +67,27 @@ func TestTry(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			timeout := time.Minute // for a busy machine
-			if tc.reason == dial.QueryTimeout {
-				timeout = 2 * time.Second
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			got := Try(ctx, nil, trust, config.Service{Name: "W3SVC", Check: tc.check})
 			if got.Up != (tc.reason == dial.Answered) || got.Reason != tc.reason || got.Status != tc.status ||
 				!strings.Contains(got.Detail, tc.detail) || strings.Contains(got.Detail, "hunter2") {
 				t.Errorf("Try(%q) = %+v, want reason %q, status %d and %q without the query", tc.check, got, tc.reason, tc.status, tc.detail)
+			}
+		})
+	}
+}
+
+func TestTryOfASilentServer(t *testing.T) {
+	for scheme, detail := range map[string]string{"http": "no answer in time", "https": "handshake timed out"} {
+		virtual.Run(t, scheme, func(t *testing.T) {
+			check := scheme + "://" + virtual.Port(t, wire.Hung).Addr().String() + "/?token=hunter2"
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			defer cancel()
+			got := Try(ctx, nil, nil, config.Service{Name: "W3SVC", Check: check})
+			timedOut := !got.Up && got.Reason == dial.QueryTimeout && got.Status == 0
+			if !timedOut || !strings.Contains(got.Detail, detail) || strings.Contains(got.Detail, "hunter2") {
+				t.Errorf("Try(%q) = %+v, want a time-out, and %q without the query", check, got, detail)
 			}
 		})
 	}

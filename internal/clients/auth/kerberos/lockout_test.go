@@ -22,7 +22,9 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 
 	"github.com/hypervigil/hypervigil/internal/clients/auth/lockout"
+	"github.com/hypervigil/hypervigil/internal/lab/wire"
 	"github.com/hypervigil/hypervigil/internal/test/support/kdctest"
+	"github.com/hypervigil/hypervigil/internal/test/support/virtual"
 )
 
 // refusingKDC answers every request with one error, and counts them.
@@ -128,10 +130,7 @@ func TestCorrectedSecretIsUsedWithinSeconds(t *testing.T) {
 // hangingKDC requests a proof of the password, and does not answer it. It counts the proofs.
 func hangingKDC(t *testing.T, proofs *atomic.Int64) (address string) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := virtual.Port(t, wire.Answering)
 	answer := refusedWith(t, types.ETypeInfo2Entry{EType: 18, Salt: "s"})
 	var work sync.WaitGroup
 	work.Go(func() {
@@ -170,32 +169,31 @@ func hangingKDC(t *testing.T, proofs *atomic.Int64) (address string) {
 // TestASilentKDCMayHaveCountedThePassword: each domain controller that gets a wrong password counts it, even if it does not answer in time.
 // So only one of them gets a password that nobody has accepted yet, and only once.
 func TestASilentKDCMayHaveCountedThePassword(t *testing.T) {
-	t.Parallel()
-	var proofs atomic.Int64
-	k, err := newKDC(Options{
-		Username: "hv-reader", ConfigFile: kdcConfig(t, hangingKDC(t, &proofs)+"\n  kdc = "+hangingKDC(t, &proofs)),
-		Lockout: lockout.New(lockout.Domain, log.NewNopLogger()), Password: password("wrong"),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for proofs.Load() == 0 { // a busy computer may not even connect in this time
+	virtual.Test(t, func(t *testing.T) {
+		var proofs atomic.Int64
+		k, err := newKDC(Options{
+			Username: "hv-reader", ConfigFile: kdcConfig(t, hangingKDC(t, &proofs)+"\n  kdc = "+hangingKDC(t, &proofs)),
+			Lockout: lockout.New(lockout.Domain, log.NewNopLogger()), Password: password("wrong"),
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
 		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+		defer cancel()
 		if _, err := k.requestTGT(ctx); err == nil {
 			t.Error("a KDC that hangs gave a ticket")
 		}
-		cancel()
-	}
-	for range 3 {
-		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
-		_, err = k.requestTGT(ctx)
-		cancel()
-		var e *Error
-		if !errors.As(err, &e) || e.Cause != Silent || !strings.Contains(err.Error(), "did not answer the login; the password may be wrong") {
-			t.Errorf("requestTGT says %v", err)
+		for range 3 {
+			ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+			_, err = k.requestTGT(ctx)
+			cancel()
+			var e *Error
+			if !errors.As(err, &e) || e.Cause != Silent || !strings.Contains(err.Error(), "did not answer the login; the password may be wrong") {
+				t.Errorf("requestTGT says %v", err)
+			}
 		}
-	}
-	if n := proofs.Load(); n != 1 {
-		t.Errorf("the KDCs got the password %d times, want 1", n)
-	}
+		if n := proofs.Load(); n != 1 {
+			t.Errorf("the KDCs got the password %d times, want 1", n)
+		}
+	})
 }
