@@ -86,9 +86,6 @@ func linked(t *testing.T) map[string][]string {
 }
 
 func TestEachProgramLinksTheModulesOfItsList(t *testing.T) { // not parallel: other tests read what -update writes
-	if testing.Short() {
-		t.Skip("it computes for long")
-	}
 	modules := linked(t)
 	for _, program := range slices.Sorted(maps.Keys(modules)) {
 		file := filepath.Join("testdata", program+".txt")

@@ -113,9 +113,6 @@ func sections(texts map[string]string) string {
 }
 
 func TestTheLicencesAreUpToDate(t *testing.T) { // not parallel: the next tests read what -update writes
-	if testing.Short() {
-		t.Skip("it computes for long")
-	}
 	packages := slices.DeleteFunc(slices.Clone(linkedPackages(t)), func(p listedPackage) bool { return !p.thirdParty() })
 	texts := legalTexts(t, packages)
 	want := introduction + sourceOffers(t, packages, texts) + sections(texts)
@@ -130,9 +127,6 @@ func TestTheLicencesAreUpToDate(t *testing.T) { // not parallel: the next tests 
 }
 
 func TestEachListedModuleHasItsLicence(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it computes for long")
-	}
 	t.Parallel()
 	licences := readText(t, licencesFile)
 	for program := range linked(t) {
