@@ -60,6 +60,9 @@ func TestWhatMakeHandsOnIsUnderstood(t *testing.T) {
 
 // TestEveryFaultOfTheDemoEndsAsExpected plays each in virtual time, on the demo's cluster and under either policy.
 func TestEveryFaultOfTheDemoEndsAsExpected(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for _, fault := range demoFaults() {
 		for _, policy := range []string{"", drill.HealCleanStopPolicy} {

@@ -14,6 +14,9 @@ import (
 
 // TestWhatWasStoppedIsStartedAgain disturbs the cluster in the middle of a restart. Nothing of that may leave a service down.
 func TestWhatWasStoppedIsStartedAgain(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	b := bare(t)
 	variant := slices.IndexFunc(b.list, func(b base) bool { return b.variant.name == "services" })

@@ -233,6 +233,9 @@ func TestWhatWouldHaveBeenDoneIsDone(t *testing.T) {
 
 // TestByItselfNeedsEvidence: each of these was "recovered by itself".
 func TestByItselfNeedsEvidence(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		fault    string

@@ -16,6 +16,9 @@ import (
 // see the same world at the same times, so every guard must say the same, except those about who may act. When one acts, the
 // other reports the same plan.
 func TestObserveDecidesAsActDoes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	type pair struct{ act, observe base }
 	var pairs []pair

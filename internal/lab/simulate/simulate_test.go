@@ -55,6 +55,9 @@ func TestSameSeedSameTrace(t *testing.T) {
 
 // TestWorkersChangeNothing: the report is the same for one worker and for three.
 func TestWorkersChangeNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	var reports []string
 	for _, workers := range []int{1, 3} {

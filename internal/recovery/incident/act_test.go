@@ -54,6 +54,9 @@ func TestARestartByTheGuestIsNoFailureOfOurs(t *testing.T) {
 // is repeated for a minute, and then all guards are asked again. After the fourth time an operator is called, unlike in a pause. If the
 // cluster becomes fast again, the guards are asked again, too, because they have not run since the decision.
 func TestACommandWaitsForASlowCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		duration time.Duration

@@ -107,6 +107,9 @@ func TestAnApprovedPlanIsCarriedOutOnce(t *testing.T) {
 }
 
 func TestApprovalsThatAreRefused(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		before   func(*harness, incident.Incident)
@@ -247,6 +250,9 @@ func TestAnApproverWhoIsTakenOffTheListHasApprovedNothing(t *testing.T) {
 // The approval is checked again right before the first command, also in mode act: the plan may have waited until the approval
 // expired.
 func TestAnApprovalEndsWhileItsPlanWaits(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for name, end := range map[string]func(*harness){
 		"its time":     func(h *harness) { h.advance(20 * time.Second) },
@@ -298,6 +304,9 @@ func TestAnApprovedPlanWaitsForASlowCluster(t *testing.T) {
 
 // TestAnApprovalFindsTheFaultConfirmed: the readings go on while a plan waits, so that the confirmation does not begin again.
 func TestAnApprovalFindsTheFaultConfirmed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for fault, begin := range map[evidence.Fault]func(*harness, string){
 		evidence.Service: (*harness).kill, evidence.Hang: (*harness).stall, evidence.Guest: (*harness).hangGuest,

@@ -57,6 +57,9 @@ func (h *harness) showGroups(from, to int, change func(*wmi.Group)) {
 }
 
 func TestAMoveThatWorksLatchesNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for _, state := range []wmi.GroupState{wmi.GroupOffline, wmi.GroupPartialOnline, wmi.GroupFailed, wmi.GroupOnline, wmi.GroupUnknown} {
 		for _, arrived := range []bool{false, true} {
@@ -80,6 +83,9 @@ func TestAMoveThatWorksLatchesNothing(t *testing.T) {
 
 // TestEachMomentOfAMoveIsRead shifts the end of each kind of move against the readings, so that they meet its states in between.
 func TestEachMomentOfAMoveIsRead(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	cut, dead := model.Request{Fault: model.LANBoard, Node: "HV1"}, model.Request{Fault: model.GuestHang, VM: "SQL01"}
 	for rung, tt := range map[string]struct {

@@ -12,6 +12,9 @@ import (
 
 // TestADumpIsWaitedForAndNotForEver: SqlDumper.exe makes progress, or has its time and hangs itself (G35).
 func TestADumpIsWaitedForAndNotForEver(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for _, works := range []time.Duration{0, 40 * time.Minute} {
 		w := readyHarness(t)

@@ -270,6 +270,9 @@ func TestAnActionIsPossibleOnceAnotherHasEnded(t *testing.T) {
 
 // TestARejectedPlanIsNotOfferedAgain, and it does not run without an approval either.
 func TestARejectedPlanIsNotOfferedAgain(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w, i := approvable(t)
 	reject := func(by string) {
@@ -292,6 +295,9 @@ func TestARejectedPlanIsNotOfferedAgain(t *testing.T) {
 
 // TestWhoTakesOverIsLeftAlone: nothing more is sent, also for other alerts of the VM, until SQL Server is healthy.
 func TestWhoTakesOverIsLeftAlone(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w := handHarness(t, actPolicy)
 	w.kill("SQL01")

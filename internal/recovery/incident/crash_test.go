@@ -66,6 +66,9 @@ func TestCrashAtAnyMoment(t *testing.T) {
 // TestStepChangesNothingItWasGiven: Step must not modify its arguments, and must give the same result twice. It plays an
 // outage with a restart of the receiver, a pause and a second incident.
 func TestStepChangesNothingItWasGiven(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w := newHarness(t, actPolicy)
 	w.pure = true

@@ -23,6 +23,9 @@ func withoutDomain(t *testing.T, sign string) *harness {
 }
 
 func TestAStartIsTriedAgainUntilTheDomainIsBack(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for _, sign := range []string{model.NoSuchDomain, model.NoLogonServers, model.ManagedAccount, model.EnglishText, model.LogonExitsZero} {
 		t.Run(sign, func(t *testing.T) {

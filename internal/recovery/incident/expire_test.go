@@ -186,6 +186,9 @@ func TestOneBadReadEndsNothing(t *testing.T) {
 // TestAToldIncidentDoesNotStopTheProofs: a database alert that is only reported for a day must not prevent the verification
 // of its VM.
 func TestAToldIncidentDoesNotStopTheProofs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w := readyHarness(t)
 	w.alert("SQL01", true)
@@ -201,6 +204,9 @@ func TestAToldIncidentDoesNotStopTheProofs(t *testing.T) {
 
 // TestHealAfterCountsFromTheStop, not from an earlier fault.
 func TestHealAfterCountsFromTheStop(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w := newHarness(t, actPolicy+"      clean_stop: {heal_after: 10m}\n")
 	w.warm()

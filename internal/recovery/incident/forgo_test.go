@@ -17,6 +17,9 @@ import (
 // TestAHangIsCuredWhateverItsDependentsDo: SQL Server's agent waits for the hung server and does not stop. SQL Server's
 // process is ended anyway, and the agent is started again.
 func TestAHangIsCuredWhateverItsDependentsDo(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	refusal := func(r remedy.Result) func(*harness) {
 		return func(h *harness) { h.refuse = map[remedy.Method]remedy.Result{remedy.StopService: r} }

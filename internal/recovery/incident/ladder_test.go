@@ -32,6 +32,9 @@ func ladders() map[string]func(h *harness, fault evidence.Fault, rungs ...string
 
 // TestARungThatIsTakenOutOfTheLadder is not sent, even if it had been decided.
 func TestARungThatIsTakenOutOfTheLadder(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for how, give := range ladders() {
 		for name, planned := range map[string]bool{"while it is confirmed": false, "once it is planned": true} {
@@ -61,6 +64,9 @@ func TestARungThatIsTakenOutOfTheLadder(t *testing.T) {
 
 // TestTheNextRungIsTakenOutOfTheLadder: the running action is finished, and only what the new ladder has can follow.
 func TestTheNextRungIsTakenOutOfTheLadder(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for how, give := range ladders() {
 		for name, wait := range map[string]time.Duration{"while the first is under way": 0, "while it is asked for": 5 * time.Second} {

@@ -48,6 +48,9 @@ func TestALossIsNoticedOnceByEachReceiver(t *testing.T) {
 // TestNothingIsFinishedAfterTheLedgerWasLost: any other pause lets an action that has begun finish. But after a loss the plan may be from an old
 // copy, so that what is stopped now was stopped by an operator.
 func TestNothingIsFinishedAfterTheLedgerWasLost(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w := newHarness(t, actPolicy)
 	w.warm()

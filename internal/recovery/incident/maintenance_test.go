@@ -292,6 +292,9 @@ func TestDailyRestartsDoNotLetMaintenancesPileUp(t *testing.T) {
 
 // Both comparisons wait for the next sample of the cluster, and that sample has news about the second node.
 func TestMaintenancesThatEndTogetherAreCheckedOnceEach(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	nodes := []string{"HV1", "HV3"}
 	for delay := time.Second; delay <= 20*time.Second; delay += 2 * time.Second {

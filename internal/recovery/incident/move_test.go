@@ -103,6 +103,9 @@ func TestALiveMigrationIsGivenItsTime(t *testing.T) {
 
 // TestAMoveWhoseTurnComesWhileTheReceiverIsAway has its full time from the next start.
 func TestAMoveWhoseTurnComesWhileTheReceiverIsAway(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w := newHarness(t, actPolicy+"      rungs: {live_migrate: act}\n")
 	w.warm()

@@ -160,6 +160,9 @@ func TestAnswersThatAreTooFarApart(t *testing.T) {
 
 // TestANodeIsTriedForAllItsVMs, every five minutes.
 func TestANodeIsTriedForAllItsVMs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w := checkedHarness(t, func(*harness) {})
 	finals := map[string]int{}

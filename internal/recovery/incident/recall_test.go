@@ -109,6 +109,9 @@ func TestNothingIsDecidedOnWhatAnEarlierLifeSaw(t *testing.T) {
 // TestARestartBeforeTheProcessIsEnded: the agent was stopped, but SQL Server with its internal error was not ended yet. The
 // agent is started again, and the action is decided again.
 func TestARestartBeforeTheProcessIsEnded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	const stop, start = string(remedy.StopService) + " ", string(remedy.StartService) + " "
 	undone := []string{stop + "SQLSERVERAGENT", start + "SQLSERVERAGENT"}

@@ -41,6 +41,9 @@ func TestAnAlertThatFiresAgainForgetsNoBackup(t *testing.T) {
 
 // TestNoActionBeginsAgainAfterAnOperatorWasCalled: that also holds if a restart of the receiver has cut off the only plan.
 func TestNoActionBeginsAgainAfterAnOperatorWasCalled(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w := readyHarness(t)
 	phase := func() incident.Phase { return w.only("SQL01", evidence.Hang).Phase }

@@ -17,6 +17,9 @@ import (
 // TestWhatNoBootStartsIsBroughtBackAfterAReset: a dependent service with start mode Manual that ran before the reset is
 // started once SQL Server is healthy. Services that start automatically or did not run are left alone.
 func TestWhatNoBootStartsIsBroughtBackAfterAReset(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	reset := string(remedy.ResetSystem) + " "
 	const startAgent = "Win32_Service.StartService SQLSERVERAGENT"
@@ -69,6 +72,9 @@ func TestADependentThatIsNotBroughtBackIsTold(t *testing.T) {
 // agent has start mode Manual. It is started only if its own SQL Server runs, because Windows would start that, too, which
 // somebody may have stopped on purpose.
 func TestTheAgentOfAnotherInstanceIsJudgedByThatInstance(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	reset := string(remedy.ResetSystem) + " "
 	for name, tt := range map[string]struct {

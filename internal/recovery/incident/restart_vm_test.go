@@ -38,6 +38,9 @@ func decide(t *testing.T, h *harness, rung remedy.Rung) incident.Incident {
 // TestADeadGuestIsResetWhereNothingElseLivesOrOwnsIt asks every guard, with the disks for G8 and the cluster's settings for
 // G11.
 func TestADeadGuestIsResetWhereNothingElseLivesOrOwnsIt(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	tests := []struct {
 		name   string

@@ -11,6 +11,9 @@ import (
 
 // TestTheOwnMachineIsNeverRestarted, even if the never-touch list does not name it. Its crashed SQL Server is started.
 func TestTheOwnMachineIsNeverRestarted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for name, self := range map[string]evidence.Self{
 		"by its address":           {Shares: []string{"this receiver"}},

@@ -64,6 +64,9 @@ func TestASlowSuccessIsNoFailure(t *testing.T) {
 
 // TestAnOperatorsRestartIsNoLateSuccess: the VM stays latched until the failure is acknowledged.
 func TestAnOperatorsRestartIsNoLateSuccess(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w := slowHarness(t, "reset_vm")
 	m := w.vms["SQL01"]

@@ -85,6 +85,9 @@ func TestADeliberateStopStaysOne(t *testing.T) {
 
 // TestAnAgentThatStopsAfterACrashIsStarted, unless something shows an operator's will.
 func TestAnAgentThatStopsAfterACrashIsStarted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	byWindows := func(_ *harness, m *machine) { m.service.Recovery = model.Recovering(5*time.Second, wmi.RecoverRestart) }
 	for name, tt := range map[string]struct {

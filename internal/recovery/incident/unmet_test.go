@@ -20,6 +20,9 @@ const fallsBack = actPolicy + "      ladders: {service: [restart_service, reset_
 // TestAStartThatFailsIsExplainedByTheGuestsLogs: a reason from the service control manager or SQL Server is reported to an
 // operator, and nothing is tried again. Without a reason the guest is assumed to be at fault.
 func TestAStartThatFailsIsExplainedByTheGuestsLogs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	logon := model.Event{Log: "System", ID: wmi.EventLogonFailed, Strings: []string{"MSSQLSERVER", `CORP\sql`, "%%1330"}}
 	refused := map[remedy.Method]remedy.Result{remedy.StartService: {Sent: true, Answered: true, Code: 15}}

@@ -13,6 +13,9 @@ import (
 // TestWhatWasNeverSentHasNotFailed: the final check cannot be completed, because the host refuses the operator account. Hypervigil tries
 // again, and then calls an operator, but automatic recovery stays on.
 func TestWhatWasNeverSentHasNotFailed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for _, duration := range []time.Duration{90 * time.Second, time.Hour} {
 		w := readyHarness(t)

@@ -89,6 +89,9 @@ func TestARecoveryThatGoesOn(t *testing.T) {
 
 // TestALongRecoveryHoldsNobodyElse: other VMs of the cluster wait for it for ten minutes (G16).
 func TestALongRecoveryHoldsNobodyElse(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w := readyHarness(t)
 	w.kill("SQL01")
@@ -167,6 +170,9 @@ func TestAWordOfAStopIsKept(t *testing.T) {
 // TestWhatWasUnprovenBeforeDoesNotCount against later commands: SQL Server worked for a moment, crashed, and waited for its
 // turn.
 func TestWhatWasUnprovenBeforeDoesNotCount(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	w := readyHarness(t)
 	w.fire("SQL01", evidence.Service)

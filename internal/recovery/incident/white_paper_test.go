@@ -114,6 +114,9 @@ func TestTheWhitePapersRemedy(t *testing.T) {
 
 // TestTheWhitePapersRemedyIsTakenBack: if SQL Server recovers before anything was sent, nothing is moved or restarted.
 func TestTheWhitePapersRemedyIsTakenBack(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for name, lives := range map[string]func(*harness, *machine){
 		"a heartbeat": func(_ *harness, m *machine) { m.Heartbeat = wmi.HeartbeatOK },
@@ -136,6 +139,9 @@ func TestTheWhitePapersRemedyIsTakenBack(t *testing.T) {
 // TestTheWhitePapersRemedyPassesEveryGuard: both commands are sent after the time of G8, and after the cluster's own time if
 // it monitors the guest.
 func TestTheWhitePapersRemedyPassesEveryGuard(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for watched, sooner := range map[bool]time.Duration{false: 60 * time.Second, true: 7 * time.Minute} {
 		w := newHarness(t, actPolicy+"      rungs: {white_paper: act}\n      ladders: {guest: [white_paper]}\n")

@@ -12,6 +12,9 @@ import (
 )
 
 func TestAStalledRelayCallsAnOperator(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		relay, also gateway.Outage

@@ -92,6 +92,9 @@ func TestTwoGroupsOfOneNameShareNoNode(t *testing.T) {
 }
 
 func TestFaultsThatNoSummaryShows(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		l, o := start(t, cluster(3, 3))
 		for _, r := range []model.Request{{Fault: "checkpoint", VM: "SQL01"}, {Fault: model.VMAtWork, VM: "SQL02", Component: "replica"}} {

@@ -353,6 +353,9 @@ func TestALargeCluster(t *testing.T) { // it measures time
 
 // TestADeadNode: everything else is read without waiting for it.
 func TestADeadNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		l, o := start(t, cluster(3, 6))
 		if _, err := l.Inject(model.Request{Fault: model.HostPowerOff, Node: "HV3"}); err != nil {

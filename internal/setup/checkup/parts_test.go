@@ -13,6 +13,9 @@ import (
 )
 
 func TestFaultsOfOtherParts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		spec := cluster(3, 3)
 		spec.AvailabilityGroups = []model.AvailabilityGroup{{Name: "ag1", Replicas: []string{"SQL01/MSSQLSERVER", "SQL02/MSSQLSERVER"}}}

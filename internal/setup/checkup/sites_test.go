@@ -23,6 +23,9 @@ func mixed() model.Spec { return model.Mixed(cluster(1, 0).Profile) }
 
 // TestAMixedSiteIsHealthy: nothing is to be done, and everything that was not checked is listed.
 func TestAMixedSiteIsHealthy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		_, o := start(t, mixed())
 		r, file, err := checkup.Run(t.Context(), o)

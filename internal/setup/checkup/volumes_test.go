@@ -12,6 +12,9 @@ import (
 )
 
 func TestASharedVolumeWithoutRoom(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		l, o := start(t, cluster(3, 1))
 		if _, err := l.Inject(model.Request{Fault: model.VolumeFull}); err != nil {

@@ -23,6 +23,9 @@ import (
 var clusterWords = regexp.MustCompile(`(?i).*(cluster|\bnodes?\b|\broles?\b|quorum|failover).*`)
 
 func TestConformanceWithoutACluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	ostest.NeedDeadPorts(t)
 	for name, tt := range map[string]struct {
 		spec model.Spec
@@ -77,6 +80,9 @@ func promised(t *testing.T) (names []string) {
 }
 
 func TestConformanceOfAllLayersInOneEntry(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	ostest.NeedDeadPorts(t)
 	virtual.Test(t, func(t *testing.T) {
 		spec := model.Default(model.Quick())

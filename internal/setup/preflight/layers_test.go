@@ -109,6 +109,9 @@ func TestAStandaloneVMThatIsOffIsNoFaultOfTheSetup(t *testing.T) {
 }
 
 func TestAllLayersInOneEntry(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		spec := model.Default(model.Quick())
 		spec.VMs = spec.VMs[:3]
@@ -121,6 +124,9 @@ func TestAllLayersInOneEntry(t *testing.T) {
 }
 
 func TestAClusteredVMWithRunsOnHost(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		spec := model.Default(model.Quick())
 		spec.VMs = spec.VMs[:1]

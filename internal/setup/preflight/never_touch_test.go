@@ -11,6 +11,9 @@ import (
 
 // TestNamesAndIDsThatTheClusterLacks: the cluster decides, even if other_vms still has the name.
 func TestNamesAndIDsThatTheClusterLacks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		r := start(t, model.Spec{}).run(t, func(c *config.Config) {
 			c.Receiver.NeverTouch = []string{"hv-lab/GONE", "hv-lab/dc01"}

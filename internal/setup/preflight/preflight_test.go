@@ -467,6 +467,9 @@ func (f fixture) awaitDrain(t *testing.T, node string) {
 
 // TestAVMThatIsOff is no error, and needs no firewall rule.
 func TestAVMThatIsOff(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		s := start(t, model.Spec{})
 		s.With(func(m *model.Model) { m.VM("SQL01").State = wmi.VMOff })
@@ -478,6 +481,9 @@ func TestAVMThatIsOff(t *testing.T) {
 }
 
 func TestAlertmanagerCannotDeliver(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		s := start(t, model.Spec{})
 		s.alertmanager.alert.Store(map[string]map[string]string{
@@ -489,6 +495,9 @@ func TestAlertmanagerCannotDeliver(t *testing.T) {
 }
 
 func TestAlertmanagerWithoutARoute(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		s := start(t, model.Spec{})
 		s.alertmanager.config.Store("route: {receiver: people}\nreceivers: [{name: people}]\n" +
@@ -504,6 +513,9 @@ func TestAlertmanagerWithoutARoute(t *testing.T) {
 
 // TestAnAlertmanagerThatPrometheusDoesNotKnow answers, but has no alerts.
 func TestAnAlertmanagerThatPrometheusDoesNotKnow(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		s := start(t, model.Spec{})
 		fresh := virtual.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -524,6 +536,9 @@ func TestAnAlertmanagerThatPrometheusDoesNotKnow(t *testing.T) {
 
 // TestAlertmanagerHoldsAlertsBack by its default for group_wait, and at certain times.
 func TestAlertmanagerHoldsAlertsBack(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		s := start(t, model.Spec{})
 		s.alertmanager.config.Store(`route: {receiver: people, routes: [{receiver: hook, matchers: ['hypervigil="act"'], mute_time_intervals: [weekend]}, {receiver: hook}]}
@@ -540,6 +555,9 @@ receivers: [{name: people}, {name: hook, webhook_configs: [{url: "http://127.0.0
 
 // TestWhatTheClusterDoesItself is explained, and no problem.
 func TestWhatTheClusterDoesItself(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		spec := model.Default(model.Quick())
 		spec.CheckHeartbeat = true
@@ -559,6 +577,9 @@ func TestWhatTheClusterDoesItself(t *testing.T) {
 }
 
 func TestCertificatesThatEndSoon(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		r := startAs(t, lab.Options{ValidFor: 20 * 24 * time.Hour}).run(t, nil)
 		got := texts(r.Findings)
@@ -570,6 +591,9 @@ func TestCertificatesThatEndSoon(t *testing.T) {
 }
 
 func TestAClusterOfTwoNodes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		spec := model.Default(model.Quick())
 		spec.Nodes = spec.Nodes[:2]

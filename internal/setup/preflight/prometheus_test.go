@@ -235,6 +235,9 @@ func TestPreflightSaysHowToGetLinks(t *testing.T) {
 }
 
 func TestAShortHistoryIsReported(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		s := start(t, lab.Spec{})
 		s.prometheus = newPrometheus(t)

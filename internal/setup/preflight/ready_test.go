@@ -173,6 +173,9 @@ func TestRightsThatWindowsDoesNotReportAreUnknown(t *testing.T) {
 
 // TestObservingWithTheReaderAlone is no problem. A note says what actions would need.
 func TestObservingWithTheReaderAlone(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		r := start(t, twoNodes()).run(t, func(c *config.Config) {
 			readerActs(c)

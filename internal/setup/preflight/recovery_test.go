@@ -49,6 +49,9 @@ func expect(t *testing.T, got []string, want ...string) {
 
 // TestWindowsDoesNotRestartSQLServer: nothing is wrong, but the command makes it faster.
 func TestWindowsDoesNotRestartSQLServer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		const command = "sc.exe failure 'MSSQLSERVER' reset= 3600 actions= restart/1000/restart/1000//0"
 		got := advised(t, model.Default(model.Quick()), map[string]wmi.Recovery{"SQL01": {}, "SQL03": {}, "SQL04": model.Recovering(0, nothing, restart)})

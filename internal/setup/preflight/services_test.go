@@ -78,6 +78,9 @@ func TestServices(t *testing.T) {
 }
 
 func TestAServiceInAClusterOfGuests(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	virtual.Test(t, func(t *testing.T) {
 		spec := model.Default(model.Quick()).GuestClustered().Serving("SQL01", "W3SVC")
 		got := texts(start(t, spec).run(t, nil).Findings)

@@ -102,6 +102,9 @@ func marshal(t *testing.T, r checkup.Report) string {
 
 // TestCheckupOfAMixedSite: what is not checked is printed, and is no reason for another exit status.
 func TestCheckupOfAMixedSite(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	ostest.CacheDir(t)
 	virtual.Test(t, func(t *testing.T) {
 		vars := serve(t, "--as-installed", "--mixed")

@@ -15,6 +15,9 @@ import (
 
 // TestTheSiteKeepsItsTemplates: with *.tmpl, Alertmanager reads hypervigil.tmpl after company.tmpl, and the last definition counts.
 func TestTheSiteKeepsItsTemplates(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	const (
 		company  = `{{ define "__subject" }}Company{{ end }}{{- define "slack.default.text" }}Call the help desk.{{ end }}`

@@ -21,6 +21,9 @@ import (
 // TestNoCommandRepeatsARejectedPassword: an administrator tries one command after the other with the same wrong password. The domain gets it
 // once, and each command says how to correct it.
 func TestNoCommandRepeatsARejectedPassword(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	ostest.CacheDir(t)
 	virtual.Test(t, func(t *testing.T) {
 		if runtime.GOOS != "linux" {

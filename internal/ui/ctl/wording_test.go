@@ -46,6 +46,9 @@ func TestHelpAssumesNoClusterAndNoSeparatePrograms(t *testing.T) {
 
 // TestARunbookNamesTheProgramThatPrintsIt: the other one may not be installed.
 func TestARunbookNamesTheProgramThatPrintsIt(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
 	t.Parallel()
 	command := regexp.MustCompile("(?m)(?:`|^ +)(hypervigil(?:ctl)?) (\\w+)")
 	for _, p := range bothPrograms {
