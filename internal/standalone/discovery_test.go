@@ -78,16 +78,24 @@ func (v *virtual) follows(limit time.Duration, title string, changes ...model.Ch
 // onlyAnnounced expects one mail for each title and no other, no urgent page, and no command.
 func (v *virtual) onlyAnnounced(titles ...string) {
 	v.t.Helper()
+	v.onlyAnnouncedBeside(func(string) bool { return false }, titles...)
+}
+
+// onlyAnnouncedBeside is onlyAnnounced, but accepts the mails and pages whose subject is allowed.
+func (v *virtual) onlyAnnouncedBeside(allowed func(subject string) bool, titles ...string) {
+	v.t.Helper()
 	var subjects []string
 	for _, m := range v.mail.Mailbox() {
-		subjects = append(subjects, m.Subject)
+		if !allowed(m.Subject) {
+			subjects = append(subjects, m.Subject)
+		}
 		v.t.Logf("%v %s\n%s", m.To, m.Subject, m.Text)
 	}
 	unannounced := func(title string) bool { return strings.Count(strings.Join(subjects, "\n"), title) != 1 }
 	if len(subjects) != len(titles) || slices.ContainsFunc(titles, unannounced) {
 		v.t.Errorf("mails:\n%s\nwant: %q", strings.Join(subjects, "\n"), titles)
 	}
-	if slices.ContainsFunc(v.sent(), page.urgent) {
+	if slices.ContainsFunc(v.sent(), func(p page) bool { return p.urgent() && !allowed(p.Annotations["summary"]) }) {
 		v.t.Errorf("pages: %s", describe(v.sent(), firstStart))
 	}
 	for name, vm := range v.lab.Counters().VMs {
@@ -171,7 +179,13 @@ func TestDiscoveryFollowsNodesAndAddresses(t *testing.T) {
 		if *longDiscovery {
 			time.Sleep(lateWarnings)
 		}
-		v.onlyAnnounced(titles...)
+		// The restored VM boots, and its host reports that under an ID that nobody knows yet. A probe may find its services down before
+		// the guest has reported the boot. Hypervigil must not repair that VM, so it calls an operator. The phase of the scrapes decides,
+		// and Prometheus derives it from the name of this computer.
+		bootOfSQL02 := func(subject string) bool {
+			return strings.Contains(subject, "SQL02") && strings.Contains(subject, "Recovery is blocked (VM identity)")
+		}
+		v.onlyAnnouncedBeside(bootOfSQL02, titles...)
 		if blind := v.get("/prometheus/api/v1/query?query=probe_collector_success==0"); strings.Contains(blind, "hv-lab/SQL01/MSSQLSERVER") {
 			v.t.Errorf("a collector fails after the reloads: %s", blind)
 		}
