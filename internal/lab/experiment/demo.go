@@ -227,7 +227,7 @@ func (p plot) play(ctx context.Context, s *stack.Stage, mail *neighbours.MailSer
 			return err
 		}
 	}
-	fmt.Fprintf(out, "\nThe demo shortens boots and some waits. %s lists them, and every safety check.\n", path)
+	fmt.Fprintf(out, "\nThe demo allows recovery and shortens some waits. %s has these settings and each safety check.\n", path)
 	if len(p.acts) > 1 {
 		fmt.Fprint(out, "To see a crash: make demo FAULT=service-crash. ")
 	}

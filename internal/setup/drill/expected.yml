@@ -210,7 +210,7 @@ faults:
         outcome: healed
         bound: 90s
         paper: "x o"
-        because: "no login succeeded for the 30 s of health_check_timeout, so SQL Server is terminated and started again, together with its Agent"
+        because: "no login succeeded during health_check_timeout, so SQL Server is terminated and started again, together with its Agent"
   - fault: long-recovery
     rows:
       - configurations: [guest-cluster]
