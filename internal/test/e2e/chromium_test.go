@@ -36,6 +36,7 @@ func newTab(t *testing.T) *tab {
 	// If Chromium were killed at the end of the test, its other processes would still write to its folder while that is deleted.
 	ctx, kill := context.WithCancel(context.WithoutCancel(t.Context()))
 	cmd := exec.CommandContext(ctx, external.Need(t, "chromium"), "--headless=new", "--no-sandbox", "--disable-gpu", "--hide-scrollbars",
+		"--disable-background-networking", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*",
 		"--remote-debugging-pipe", "--user-data-dir="+t.TempDir())
 	theirs, in, err := os.Pipe()
 	if err != nil {

@@ -13,12 +13,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hypervigil/hypervigil/internal/test/support/adtest"
 	"github.com/hypervigil/hypervigil/internal/test/support/external"
 )
 
 // TestNoPageHasABarrier: axe-core finds no serious one in any page, on a wide and a narrow screen, light and dark.
 func TestNoPageHasABarrier(t *testing.T) {
 	t.Parallel()
+	if !adtest.Apart(t) { // Chromium always looks for a route to the internet
+		return
+	}
 	chromium := external.Need(t, "chromium")
 	where, err := exec.CommandContext(t.Context(), external.Need(t, "node:axe-core"), "-p", "require.resolve('axe-core/axe.min.js')").Output()
 	if err != nil {

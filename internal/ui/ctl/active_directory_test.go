@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -32,6 +33,7 @@ func TestActiveDirectory(t *testing.T) {
 	if !adtest.Apart(t) {
 		return
 	}
+	net.DefaultResolver = &net.Resolver{} // Samba is the name server here, and the test has its process for itself
 	ostest.CacheDir(t)
 	l, err := lab.Start(lab.Options{Dir: t.TempDir(), Logger: log.NewNopLogger()})
 	if err != nil {

@@ -90,7 +90,12 @@ func (w wineHome) library(t *testing.T, name, source string) {
 func (w wineHome) build(t *testing.T) string {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "hypervigilctl.exe")
-	w.run(t, []string{"GOOS=windows", "GOARCH=amd64", "CGO_ENABLED=0"}, "go", "build", "-o", program, "../../../cmd/hypervigilctl")
+	// It has no limit of time, because Go may have to compile all libraries for Windows.
+	build := exec.CommandContext(t.Context(), "go", "build", "-o", program, "../../../cmd/hypervigilctl")
+	build.Env = append(os.Environ(), "GOOS=windows", "GOARCH=amd64", "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("go build: %v\n%s", err, out)
+	}
 	return program
 }
 
