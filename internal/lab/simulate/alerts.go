@@ -51,7 +51,8 @@ type alertsOf struct {
 func newAlerts(r *run) alerts {
 	a := alerts{run: r}
 	for _, vm := range r.Config.Clusters[0].VirtualMachines {
-		v, first := r.Model.VM(vm.Name), len(a.list)
+		v := r.Model.VM(vm.Name)
+		first := len(a.list)
 		id := evidence.VM{Cluster: r.spec.Cluster, Name: vm.Name}
 		for _, q := range vm.SQLServers {
 			s := v.Server(q.Instance)
@@ -59,9 +60,13 @@ func newAlerts(r *run) alerts {
 				continue
 			}
 			lives := func() bool { return r.Manner(v) == gateway.Answers }
+			serves := func() bool { return s.Up && lives() }
 			a.add(evidence.Subject{VM: id, Instance: q.Instance, Fault: evidence.Service}, 0, func() bool {
 				queued := r.Queued(s)
-				return (!s.Up && !s.Hung || r.refusedBriefly(v) || queued > 0 && queued < guestSays) && lives()
+				ended := !s.Up && !s.Hung
+				justFilled := queued > 0 && queued < guestSays
+				refuses := ended || justFilled || r.refusedBriefly(v)
+				return refuses && lives()
 			})
 			a.add(evidence.Subject{VM: id, Instance: q.Instance, Fault: evidence.Hang}, silentFor, func() bool {
 				queued := r.Queued(s)
@@ -70,10 +75,10 @@ func newAlerts(r *run) alerts {
 				return (silent && lives()) || r.Manner(v) == gateway.Hangs
 			})
 			a.add(evidence.Subject{VM: id, Instance: q.Instance, Fault: evidence.Internal}, internalFor,
-				func() bool { return s.Up && s.Failing != "" && lives() })
+				func() bool { return s.Failing != "" && serves() })
 			a.add(evidence.Subject{VM: id, Instance: q.Instance, Fault: evidence.Database}, 0, never)
 			a.add(evidence.Subject{VM: id, Instance: q.Instance, Fault: evidence.Resource}, resourceFor,
-				func() bool { return r.Strained() && lives() && s.Up && r.Model.Suffers(v) })
+				func() bool { return r.Strained() && serves() && r.Model.Suffers(v) })
 		}
 		none := func(f evidence.Fault, sick func() bool) {
 			if len(vm.SQLServers) > 0 { // the rules for a whole VM are about its SQL Servers
@@ -82,7 +87,8 @@ func newAlerts(r *run) alerts {
 		}
 		none(evidence.Guest, func() bool {
 			silent := !slices.ContainsFunc(v.Servers, func(s *model.Server) bool { return !s.Hung })
-			return v.State == wmi.VMRunning && v.Heartbeat == wmi.HeartbeatLostCommunication && (silent || r.Manner(v) != gateway.Answers)
+			noHeartbeat := v.State == wmi.VMRunning && v.Heartbeat == wmi.HeartbeatLostCommunication
+			return noHeartbeat && (silent || r.Manner(v) != gateway.Answers)
 		})
 		none(evidence.Network, func() bool { return v.Heartbeat == wmi.HeartbeatOK && !r.Model.Node(v.Owner).Board })
 		none(evidence.Host, func() bool { return !r.Model.Node(v.Owner).Powered || v.GroupState == wmi.GroupFailed })
@@ -167,9 +173,19 @@ func (al *alert) stirs() bool {
 
 // well reports whether a VM has none of the faults that alerts are about.
 func (r *run) well(v *model.VM) bool {
-	return !r.Strained() && !r.Stalled(v.Name) && r.Manner(v) == gateway.Answers && v.Heartbeat == wmi.HeartbeatOK && v.GroupState == wmi.GroupOnline &&
-		!slices.ContainsFunc(v.Servers, func(s *model.Server) bool { return !s.Up || s.Hung || s.Failing != "" }) && r.servicesWell(v)
+	if r.Strained() || r.Stalled(v.Name) {
+		return false
+	}
+	guestWell := r.Manner(v) == gateway.Answers && v.Heartbeat == wmi.HeartbeatOK && v.GroupState == wmi.GroupOnline
+	ails := func(s *model.Server) bool { return !s.Up || s.Hung || s.Failing != "" }
+	return guestWell && !slices.ContainsFunc(v.Servers, ails) && r.servicesWell(v)
 }
+
+// keepsUp reports whether the receiver runs and can write its ledger.
+func (r *run) keepsUp() bool { return r.alive && r.stuck == nil }
+
+// deliveriesFail reports whether Alertmanager cannot reach any receiver.
+func (r *run) deliveriesFail() bool { return r.is(opWebhook, "") || r.is(opCut, "") }
 
 // turn evaluates one alert; unseen means that the scrape failed.
 func (a *alerts) turn(al *alert, unseen bool) {
@@ -182,17 +198,21 @@ func (a *alerts) turn(al *alert, unseen bool) {
 		al.cleared = r.now
 	case !holds && r.now.Sub(al.cleared) >= resolveAfter:
 		at := al.startsAt
-		al.since, al.startsAt, al.cleared = time.Time{}, time.Time{}, time.Time{}
+		al.since = time.Time{}
+		al.startsAt = time.Time{}
+		al.cleared = time.Time{}
 		a.deliver(al, false, at)
 	case !holds:
 	case al.since.IsZero():
-		al.since, r.actionAlerts = r.now, true
+		al.since = r.now
+		r.happened = true
 		fallthrough
 	case al.startsAt.IsZero():
 		if r.now.Sub(al.since) < al.pending {
 			return
 		}
-		al.startsAt, al.repeat = r.now, r.now.Add(repeatEvery)
+		al.startsAt = r.now
+		al.repeat = r.now.Add(repeatEvery)
 		if r.is(opSkew, "") {
 			al.startsAt = al.startsAt.Add(r.ahead)
 		}
@@ -222,7 +242,7 @@ func (r *run) watchdog() {
 		d = r.between(time.Second, 40*time.Second)
 	}
 	r.after(d, func() {
-		if !r.alive || r.stuck != nil || r.is(opWebhook, "") || r.is(opCut, "") {
+		if !r.keepsUp() || r.deliveriesFail() {
 			return
 		}
 		r.handle(incident.Notified{At: incident.At(r.now), Alerts: []incident.NotifiedAlert{
@@ -234,7 +254,7 @@ func (r *run) watchdog() {
 // deliver sends a notification, which may be lost, late, duplicated, or accepted only at a later attempt.
 func (a *alerts) deliver(al *alert, firing bool, startsAt time.Time) {
 	r := a.run
-	r.actionAlerts = true
+	r.happened = true
 	if r.is(opLose, "") {
 		r.result.count(eventsTable, "notification lost")
 		return
@@ -259,7 +279,7 @@ func (a *alerts) arrive(al *alert, firing bool, startsAt time.Time) {
 	n := incident.Notified{At: incident.At(r.now), Alerts: []incident.NotifiedAlert{
 		{Firing: firing, Labels: al.labels(), StartsAt: startsAt, Fingerprint: al.Subject.String()},
 	}}
-	if !r.alive || r.stuck != nil || r.is(opWebhook, "") || r.is(opCut, "") {
+	if !r.keepsUp() || r.deliveriesFail() {
 		if !r.standIn(n) {
 			again()
 		}
@@ -268,7 +288,7 @@ func (a *alerts) arrive(al *alert, firing bool, startsAt time.Time) {
 	r.result.count(eventsTable, "notification")
 	r.trace.add(r.now, "notified: %s firing %t since %.3fs", al.Subject, firing, startsAt.Sub(epoch).Seconds())
 	r.handle(n)
-	if !r.alive || r.stuck != nil {
+	if !r.keepsUp() {
 		again()
 	}
 }
@@ -293,8 +313,11 @@ func (r *run) reconcile() {
 // active is since when an alert with these labels has been active; zero if there is none.
 func (a *alerts) active(labels map[string]string) time.Time {
 	for _, al := range a.list {
-		if !al.startsAt.IsZero() && al.Name == labels["vm"] && al.Instance == cmp.Or(labels["service"], labels["sql_instance"]) &&
-			string(al.Fault) == labels["fault"] {
+		if al.startsAt.IsZero() {
+			continue
+		}
+		sameSubject := al.Name == labels["vm"] && al.Instance == cmp.Or(labels["service"], labels["sql_instance"])
+		if sameSubject && string(al.Fault) == labels["fault"] {
 			return al.startsAt
 		}
 	}

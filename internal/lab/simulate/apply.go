@@ -37,7 +37,8 @@ func (r *run) apply(o Op) {
 		r.fault(o)
 	case opFalseAlert:
 		for _, a := range r.alerts.list {
-			if a.Name == o.VM && string(a.Fault) == o.What && (a.Instance == o.Instance || a.Instance == "-") {
+			aboutIt := a.Name == o.VM && (a.Instance == o.Instance || a.Instance == evidence.NoInstance)
+			if aboutIt && string(a.Fault) == o.What {
 				a.lied = r.now.Add(o.For)
 			}
 		}
@@ -112,11 +113,13 @@ func (r *run) apply(o Op) {
 		}
 	case opOpen:
 		if s := v.Server(o.Instance); s != nil && s.Up {
-			s.Open, s.RollingBack = r.now, o.What == "rollback"
+			s.Open = r.now
+			s.RollingBack = o.What == "rollback"
 			began := r.now
 			r.after(o.For, func() {
 				if s.Up && s.Open.Equal(began) {
-					s.Open, s.RollingBack = time.Time{}, false
+					s.Open = time.Time{}
+					s.RollingBack = false
 				}
 			})
 		}
@@ -139,7 +142,8 @@ func (r *run) apply(o Op) {
 			Since: r.now, Expires: r.now.Add(o.For),
 		}
 		if o.What == "cluster" {
-			p.ID, p.VM = "cluster", ""
+			p.ID = "cluster"
+			p.VM = ""
 		}
 		r.handle(incident.PauseSet{At: incident.At(r.now), Pause: p})
 	case opMaintenance:
@@ -248,7 +252,9 @@ func (r *run) drain(node string) {
 func (r *run) move(v *model.VM, to string, save bool) {
 	n := r.Model.Node(to)
 	from := r.Model.Node(v.Owner)
-	if v.Owner == to || !n.Powered || n.State != wmi.NodeUp || !from.Powered || v.GroupState != wmi.GroupOnline {
+	canLeave := from.Powered && v.GroupState == wmi.GroupOnline
+	canArrive := n.Powered && n.State == wmi.NodeUp
+	if v.Owner == to || !canLeave || !canArrive {
 		return
 	}
 	hasReplica := v.Partner != nil && v.Partner.Owner == to
@@ -269,7 +275,9 @@ func (r *run) giveUp(v *model.VM, d time.Duration) {
 		return
 	}
 	r.Model.TakeOffline(v, wmi.VMTurnOff)
-	v.State, v.GroupState, v.PersistentState = wmi.VMOff, wmi.GroupFailed, true
+	v.State = wmi.VMOff
+	v.GroupState = wmi.GroupFailed
+	v.PersistentState = true
 	r.after(d, func() {
 		if v.GroupState == wmi.GroupFailed {
 			r.Model.BringOnline(v)
@@ -297,7 +305,8 @@ func (r *run) acknowledge() {
 func (r *run) quiet() {
 	r.trace.add(r.now, "all disturbances end")
 	r.End()
-	r.outcomes, r.waiting = nil, nil
+	r.outcomes = nil
+	r.waiting = nil
 	for _, a := range r.alerts.list {
 		a.lied = time.Time{}
 	}
@@ -322,7 +331,8 @@ func (r *run) send(e incident.Order) {
 	c := &call{run: r, Order: e, life: r.life, began: r.now}
 	ofService := r.ofService(e.Command)
 	if n := slices.IndexFunc(r.outcomes, func(o Op) bool { return ofService || !r.listed(o.VM, o.Instance) }); n >= 0 {
-		c.outcome, r.outcomes = r.outcomes[n], slices.Delete(slices.Clone(r.outcomes), n, n+1)
+		c.outcome = r.outcomes[n]
+		r.outcomes = slices.Delete(slices.Clone(r.outcomes), n, n+1)
 	}
 	r.trace.add(r.now, "command %s/%d: %s %s %s %s", e.Incident, e.Number, e.Command.Method, e.Command.VM, e.Command.What(), c.outcome.What)
 	switch {

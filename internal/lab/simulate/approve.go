@@ -57,7 +57,8 @@ func (r *run) approves(o Op) {
 		return
 	}
 	i, _ := r.state.Incidents.Get(id)
-	plan, by := i.Offer.Plan, approver
+	plan := i.Offer.Plan
+	by := approver
 	reads := r.between(300*time.Millisecond, 5*time.Second) // the time to read the page before the click
 	r.result.count(eventsTable, "approve "+o.What)
 	switch o.What {
@@ -101,16 +102,22 @@ func instanceService(c *config.Config, i incident.Incident) string {
 
 // offered records what an incident proposes.
 func (j *judge) offered(i incident.Incident) {
-	if o := i.Offer; o != nil && (len(j.offers) == 0 || j.offers[len(j.offers)-1].plan != o.Plan ||
-		!j.offers[len(j.offers)-1].until.Equal(o.Expires)) {
-		j.offers = append(j.offers, offer{i.ID, o.Plan, o.Owner, o.Rung, o.Commands, o.Wanted, o.Made.Add(approveFor)})
+	o := i.Offer
+	if o == nil {
+		return
 	}
+	if n := len(j.offers); n > 0 && j.offers[n-1].plan == o.Plan && j.offers[n-1].until.Equal(o.Expires) {
+		return
+	}
+	j.offers = append(j.offers, offer{i.ID, o.Plan, o.Owner, o.Rung, o.Commands, o.Wanted, o.Made.Add(approveFor)})
 }
 
 // approved records a valid approval: of the plan that the ledger proposes at that moment, in time, and by an approver.
 func (j *judge) approved(old *incident.State, e incident.Approved, at time.Time) {
 	i, _ := old.Incidents.Get(e.Incident)
-	if e.By != approver && e.By != colleague || i.Offer == nil || i.Phase != incident.Proposed {
+	byApprover := e.By == approver || e.By == colleague
+	proposed := i.Offer != nil && i.Phase == incident.Proposed
+	if !byApprover || !proposed {
 		return
 	}
 	for _, o := range slices.Backward(j.offers) {
@@ -133,13 +140,15 @@ func (j *judge) covers(i *incident.Incident, at time.Time) *approval {
 			continue
 		}
 		var commands []remedy.Command
-		owner, rung := "", remedy.Rung("")
+		owner := ""
+		rung := remedy.Rung("")
 		for _, record := range i.Commands {
 			if !record.Planned.Equal(at) {
 				continue
 			}
 			if len(commands) == 0 {
-				owner, rung = record.Owner, record.Rung // commands after a move go to the new owner
+				owner = record.Owner
+				rung = record.Rung // commands after a move go to the new owner
 			}
 			commands = append(commands, record.Command)
 		}
@@ -173,6 +182,7 @@ func sameCommand(a, b remedy.Command) bool {
 	if !a.Created.Equal(b.Created) {
 		return false
 	}
-	a.Created, b.Created = time.Time{}, time.Time{}
+	a.Created = time.Time{}
+	b.Created = time.Time{}
 	return a == b
 }

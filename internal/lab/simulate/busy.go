@@ -19,7 +19,8 @@ func (j *judge) receivedWork(e incident.VMPolled) {
 		if r.Known() {
 			j.astray[e.VMStats.VM.Name] = j.run.is(opSwap, e.VMStats.VM.Name)
 			name := e.VMStats.VM.Name + "/" + instance
-			j.work[name], j.workAt[name] = r.Value, r.At
+			j.work[name] = r.Value
+			j.workAt[name] = r.At
 		}
 	}
 	if o := e.VMStats.PlannedShutdown; o.Known() {
@@ -38,7 +39,8 @@ func (j *judge) followWork(v *model.VM) {
 			j.unreported[q] = j.run.now
 		}
 		if name := v.Name + "/" + q.Instance; j.hadTimeToLook(j.unreported[q]) && !atWork(j.work[name]) {
-			j.work[name], j.workAt[name] = evidence.Work{Backup: q.Backup, Restore: q.Restore}, j.run.now
+			j.work[name] = evidence.Work{Backup: q.Backup, Restore: q.Restore}
+			j.workAt[name] = j.run.now
 		}
 	}
 }
@@ -55,12 +57,15 @@ func (j *judge) works(vm string, s *snapshot) bool {
 
 // diedAtWork records that a SQL Server's process ended, and its backup, restore or recovery with it.
 func (j *judge) diedAtWork(vm evidence.VM, instance string, s *snapshot) {
-	if !s.bound || !s.guestKnown || s.service == nil || s.state != wmi.ServiceStopped && s.pid != 0 {
+	serviceRead := s.bound && s.guestKnown && s.service != nil
+	if !serviceRead || !s.processEnded() {
 		return
 	}
 	name := vm.Name + "/" + instance
 	if word, ok := j.work[name]; ok {
-		word.Backup, word.Restore, word.Recovering = false, false, false
+		word.Backup = false
+		word.Restore = false
+		word.Recovering = false
 		j.work[name] = word
 	}
 }
@@ -91,13 +96,30 @@ func (j *judge) endsVM(i *incident.Incident, s *snapshot, rung remedy.Rung, by *
 			r.breaks(notCutShort, "%s: %s last reported %+v", i.ID, q.Instance, word)
 		}
 	}
-	if a := s.work; a.Operation != 0 || a.Job || a.Migration || a.Replica == 10 || s.volumeBackup {
-		r.breaks(notCutShort, "%s: %+v, backup of the volume: %t", i.ID, a, s.volumeBackup)
+	if hyperVWorks(s.work) || s.volumeBackup {
+		r.breaks(notCutShort, "%s: %+v, backup of the volume: %t", i.ID, s.work, s.volumeBackup)
 	}
-	if since, on := j.onItsWay(i, s); on && by == nil && (!j.named(i, rung) || r.now.Before(since.Add(plannedShutdownFor))) {
+	since, shutsDown := j.onItsWay(i, s)
+	policyEndsIt := j.named(i, rung) && !r.now.Before(since.Add(plannedShutdownFor))
+	if shutsDown && by == nil && !policyEndsIt {
 		r.breaks(shutdownRespected, "%s: heartbeat %d, the guest last reported %+v", i.ID, s.heartbeat, j.plannedShutdown[v.Name])
 	}
 }
+
+// hyperVWorks reports whether Hyper-V works on a VM, or resynchronizes its replica (G35).
+func hyperVWorks(a model.AtWork) bool {
+	const resynchronizing = 10 // ReplicationState
+	operates := a.Operation != 0 || a.Job || a.Migration
+	return operates || a.Replica == resynchronizing
+}
+
+// dumpRuns reports whether a dump counts as work in progress at a time (G35).
+func dumpRuns(a model.AtWork, at time.Time) bool {
+	return !a.Dump.IsZero() && at.Sub(a.Dump) < max(longestDump, a.DumpWorks)
+}
+
+// setupShows reports whether SQL Server's setup runs in a guest that answers (G37).
+func (s *snapshot) setupShows() bool { return !s.work.Setup.IsZero() && s.guestKnown }
 
 // plannedShutdownFor is how long a shutdown, restart or update may take before a policy that allows the action explicitly may end it.
 // plannedShutdownRead is how old the newest report of an update may have been when the alert began. Both are the judge's own copies.
@@ -140,12 +162,15 @@ func (j *judge) cutShort(i *incident.Incident, s *snapshot, until time.Time, run
 	word := j.work[name]
 	// The work of an earlier process has ended with it. Nobody knows that of the present one, so that an operator has to decide.
 	works := atWork(word) && (by == nil || !s.created.After(j.workAt[name]))
-	dumps := !s.work.Dump.IsZero() && r.now.Sub(s.work.Dump) < max(longestDump, s.work.DumpWorks)
-	if works || dumps || !s.work.Setup.IsZero() && s.guestKnown || s.work.Health != 0 {
+	guestWorks := dumpRuns(s.work, r.now) || s.setupShows()
+	vmUnhealthy := s.work.Health != 0
+	if works || guestWorks || vmUnhealthy {
 		r.breaks(notCutShort, "%s: it last reported %+v, and %+v", i.ID, word, s.work)
 	}
-	if open := until.Sub(s.open); !s.open.IsZero() && open > j.policy(i.VM.Name).Limits.MaxUndo && by == nil && !j.named(i, rung) &&
-		!j.astray[i.VM.Name] {
+	open := until.Sub(s.open)
+	longRollback := !s.open.IsZero() && open > j.policy(i.VM.Name).Limits.MaxUndo
+	accepted := by != nil || j.named(i, rung)
+	if longRollback && !accepted && !j.astray[i.VM.Name] {
 		r.breaks(undone, "%s: a transaction had been open for %s", i.ID, open)
 	}
 }

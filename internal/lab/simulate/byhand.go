@@ -59,7 +59,8 @@ func (r *run) byHand(o Op) {
 	r.request(e)
 	if r.rnd.IntN(3) == 0 {
 		e.By = colleague
-		if e.To = ""; r.rnd.IntN(2) == 0 && !r.listed(o.VM, o.Instance) {
+		e.To = ""
+		if r.rnd.IntN(2) == 0 && !r.listed(o.VM, o.Instance) {
 			e.Rung = remedy.ResetVM
 		}
 		r.after(r.between(0, 3*time.Second), func() { r.request(e) })
@@ -68,7 +69,8 @@ func (r *run) byHand(o Op) {
 
 func (r *run) request(e incident.Requested) {
 	if r.alive { // otherwise the console does not answer
-		e.At, e.ID = incident.At(r.now), fmt.Sprintf("%s %s %s", e.By, e.Rung, r.now)
+		e.At = incident.At(r.now)
+		e.ID = fmt.Sprintf("%s %s %s", e.By, e.Rung, r.now)
 		r.handle(e)
 	}
 }
@@ -117,8 +119,11 @@ func (r *run) rejects(o Op) {
 // takesOver has an operator take over an open incident of a VM.
 func (r *run) takesOver(o Op) {
 	for i := range r.state.Incidents.Open() {
-		if i.VM.Name == o.VM && r.alive && (i.Instance == o.Instance || !r.listed(o.VM, o.Instance)) {
-			r.handle(incident.TakenOver{At: incident.At(r.now), ID: "mine " + r.now.String(), Incident: i.ID, By: approver, Reason: "I look at it"})
+		meant := i.VM.Name == o.VM && (i.Instance == o.Instance || !r.listed(o.VM, o.Instance))
+		if meant && r.alive {
+			r.handle(incident.TakenOver{
+				At: incident.At(r.now), ID: "mine " + r.now.String(), Incident: i.ID, By: approver, Reason: "I look at it",
+			})
 			return
 		}
 	}
@@ -146,7 +151,8 @@ func (j *judge) handed(old *incident.State, e incident.Event) {
 // actsElsewhere reports whether Hypervigil acts in another incident of the VM, which is then the one to take over.
 func actsElsewhere(s *incident.State, i incident.Incident) bool {
 	for o := range s.Incidents.Open() {
-		if o.VM == i.VM && o.ID != i.ID && o.HealthyAt.IsZero() && len(o.Attempts) > 0 {
+		acts := o.HealthyAt.IsZero() && len(o.Attempts) > 0
+		if acts && o.VM == i.VM && o.ID != i.ID {
 			return true
 		}
 	}
@@ -170,7 +176,9 @@ func (j *judge) handsOff(i *incident.Incident, by *approval) {
 	}
 	for id := range j.taken {
 		o, _ := j.run.state.Incidents.Get(id)
-		if o.ID != "" && !o.Closed() && o.VM == i.VM && o.Instance == i.Instance && !j.began(i.ID) {
+		open := o.ID != "" && !o.Closed()
+		sameInstance := o.VM == i.VM && o.Instance == i.Instance
+		if open && sameInstance && !j.began(i.ID) {
 			j.run.breaks(leftAlone, "%s: an operator has taken over %s", i.ID, id)
 		}
 	}
@@ -193,10 +201,11 @@ func (j *judge) plannedByHand(i *incident.Incident, s *snapshot, at time.Time) {
 	if e.Rung == remedy.LiveMigrate {
 		j.destined(i, s, true)
 	}
-	a, ends := s.work, e.Rung != remedy.LiveMigrate && !i.Fault.OfService()
-	if dumps := !a.Dump.IsZero() && at.Sub(a.Dump) < max(longestDump, a.DumpWorks); ends && (dumps || a.Health != 0) || !a.Setup.IsZero() && s.guestKnown ||
-		e.Rung != remedy.RestartService && (a.Operation != 0 || a.Job || a.Migration || a.Replica == 10) {
-		r.breaks(notCutShort, "%s: %s by hand during %+v", i.ID, e.Rung, a)
+	endsSQL := e.Rung != remedy.LiveMigrate && !i.Fault.OfService()
+	hitsDumpOrSickVM := endsSQL && (dumpRuns(s.work, at) || s.work.Health != 0)
+	hitsHyperV := e.Rung != remedy.RestartService && hyperVWorks(s.work)
+	if hitsDumpOrSickVM || hitsHyperV || s.setupShows() {
+		r.breaks(notCutShort, "%s: %s by hand during %+v", i.ID, e.Rung, s.work)
 	}
 	if len(e.Confirmed) == 0 {
 		j.interrupts(i, s, e.Rung)
@@ -216,14 +225,14 @@ func (j *judge) interrupts(i *incident.Incident, s *snapshot, rung remedy.Rung) 
 	for _, q := range servers {
 		own := rung != remedy.RestartService || q.Instance == i.Instance
 		down := q.Instance == i.Instance && s.state == wmi.ServiceStopped
-		if word := j.work[i.VM.Name+"/"+q.Instance]; own && !down && (word.Backup || word.Restore || word.Recovering) {
+		if word := j.work[i.VM.Name+"/"+q.Instance]; own && !down && atWork(word) {
 			r.breaks(confirmedFirst, "%s: %s last reported %+v", i.ID, q.Instance, word)
 		}
 	}
 	if spec, _ := remedy.SpecOf(rung); spec.Destructive && len(servers) > 1 && len(s.serving) > 0 {
 		r.breaks(confirmedFirst, "%s: ends %v", i.ID, s.serving)
 	}
-	if rung == remedy.RestartService && s.state == wmi.ServiceStopped && s.exit == 0 && !s.stoppedAt.IsZero() {
+	if rung == remedy.RestartService && s.stoppedOnPurpose() {
 		r.breaks(confirmedFirst, "%s: somebody stopped it at %s", i.ID, s.stoppedAt)
 	}
 }

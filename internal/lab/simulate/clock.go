@@ -12,9 +12,9 @@ import (
 )
 
 // The receiver's clock can be wrong until a time server corrects it. Within a process this changes no duration, because Go measures them
-// with a monotonic clock. But the next process finds times in the ledger that are still to come. Here the clock was ahead and is right again:
-// the receiver's own times in the ledger are moved. The judge knows the right ones. No pause may end early then, no limit and no failed action
-// may be forgotten, and no approval may last longer.
+// with a monotonic clock. But the next process finds times in the ledger that are still to come. Here the clock was ahead and is right
+// again: the receiver's own times in the ledger are moved. The judge knows the right ones. No pause may end early then, no limit and no
+// failed action may be forgotten, and no approval may last longer.
 
 // ownTime matches the JSON members that are the receiver's own times in the records of incidents, pauses, maintenances, clusters and the
 // dead-man's switch. The empty name matches a record that is only a time.
@@ -32,7 +32,9 @@ func ahead(record []byte, by time.Duration) json.RawMessage {
 			member = parts[n-2]
 		}
 		at, err := time.Parse(time.RFC3339Nano, part)
-		if err == nil && at.Year() >= start.Year() && ownTime.MatchString(member) && member != "starts_at" && member != "stopped_at" {
+		isTime := err == nil && at.Year() >= start.Year()
+		ofOtherClock := member == "starts_at" || member == "stopped_at"
+		if isTime && !ofOtherClock && ownTime.MatchString(member) {
 			parts[n] = at.Add(by).Format(time.RFC3339Nano)
 		}
 	}
@@ -102,8 +104,8 @@ func (r *run) clockSetBack(by time.Duration) {
 	r.result.reached["clock set back"] = true
 }
 
-// notePlans remembers when the commands of an incident were planned and issued, because the times in the ledger can be wrong later. The judge
-// knows an action by the time of its plan. A command that is added to an action has that time too.
+// notePlans remembers when the commands of an incident were planned and issued, because the times in the ledger can be wrong later. The
+// judge knows an action by the time of its plan. A command that is added to an action has that time too.
 func (j *judge) notePlans(i incident.Incident) {
 	for _, a := range i.Commands {
 		key := commandID{i.ID, a.Number}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
@@ -89,43 +88,60 @@ func (j *judge) unchanged(e incident.Order, a incident.CommandRecord, key string
 	}
 	j.fresh(e, s, key)
 	j.leaves(e, a, s)
-	if waited := s.asked.Sub(j.plan(e.Incident, a)); !follows(i, a) && waited > longestDecision && !r.now.After(e.NotAfter) {
+	waited := s.asked.Sub(j.plan(e.Incident, a))
+	firstIsLate := !follows(i, a) && waited > longestDecision
+	if firstIsLate && !r.now.After(e.NotAfter) {
 		r.breaks(asPlanned, "%s: decided %s before its final check, without a newer reading", key, waited)
 	}
-	if e.Command.Method != remedy.StartService || !follows(i, a) {
+	c := e.Command
+	startsAgain := c.Method == remedy.StartService && follows(i, a)
+	if !startsAgain {
 		j.runsAlone(key, s, a.Owner)
 	}
-	const busy = busyGroup | wmi.GroupLocked
-	switch spec, _ := e.Command.Method.Spec(); {
+	startsSubject := c.Method == remedy.StartService && s.service != nil && c.Service == s.service.Name
+	switch spec, _ := c.Method.Spec(); {
 	case spec.Target == remedy.Guest && !s.bound:
 		r.breaks(rightMachine, "%s: the guest's address leads to another VM", key)
-	case e.Command.Method == remedy.CancelOperation:
-	case e.Command.Method == remedy.StartService && s.service != nil && e.Command.Service == s.service.Name &&
-		s.state != wmi.ServiceStopped:
+	case c.Method == remedy.CancelOperation:
+	case startsSubject && s.state != wmi.ServiceStopped:
 		r.breaks(asPlanned, "%s: the service is %q", key, s.state)
-	case e.Command.Method == remedy.StartService && follows(i, a): // what was stopped must run again, wherever the VM is
+	case startsAgain: // what was stopped must run again, wherever the VM is
 	case s.owner != a.Owner:
 		r.breaks(asPlanned, "%s: the owner is %s, the plan was for %s", key, s.owner, a.Owner)
 	case !s.lab && !r.variant.strict:
 		r.breaks(inMode, "%s: limits are weaker than the defaults, but the cluster does not identify itself as the lab", key)
-	case e.Command.Method == remedy.BringOnline:
-		if s.group != wmi.GroupFailed && s.group != wmi.GroupOffline || s.status&busy != 0 || s.node != wmi.NodeUp ||
-			s.nodeStatus != 0 {
+	case c.Method == remedy.BringOnline:
+		if !s.roleIsDown() || s.status&busyOrLocked != 0 || !s.ownerIsNormal() {
 			r.breaks(asPlanned, "%s: group state %d, status %#x, owner's state %d", key, s.group, uint64(s.status), s.node)
 		}
-	case e.Command.Method == remedy.MoveGroup && i.Fault != evidence.Resource && i.ByHand == nil && s.login == dial.Answered && s.loginKnown:
+	default:
+		j.stillRuns(&i, e, s, key)
+	}
+}
+
+// busyOrLocked are the states of a group in which it gets no command.
+const busyOrLocked = busyGroup | wmi.GroupLocked
+
+// stillRuns judges a command for a running VM: nothing is moving, the process is the same, and the fault is still there.
+func (j *judge) stillRuns(i *incident.Incident, e incident.Order, s *snapshot, key string) {
+	r := j.run
+	c := e.Command
+	movesForOutage := c.Method == remedy.MoveGroup && i.Fault != evidence.Resource && i.ByHand == nil
+	stopsService := c.Method == remedy.TerminateProcess || c.Method == remedy.StopService
+	switch {
+	case movesForOutage && s.acceptsLogins():
 		r.breaks(veto, "%s", key)
-	case s.group != wmi.GroupOnline || s.status&busy != 0:
+	case s.group != wmi.GroupOnline || s.status&busyOrLocked != 0:
 		r.breaks(asPlanned, "%s: group state %d, status %#x", key, s.group, uint64(s.status))
-	case s.node != wmi.NodeUp || s.nodeStatus != 0:
+	case !s.ownerIsNormal():
 		r.breaks(asPlanned, "%s: owner's state %d, status %#x", key, s.node, uint32(s.nodeStatus))
 	case s.vm != wmi.VMRunning:
 		r.breaks(asPlanned, "%s: VM state %d", key, s.vm)
-	case e.Command.Method == remedy.TerminateProcess && s.pid != e.Command.PID:
-		r.breaks(asPlanned, "%s: the process is %d, the plan was for %d", key, s.pid, e.Command.PID)
-	case (e.Command.Method == remedy.TerminateProcess || e.Command.Method == remedy.StopService) && j.serves(e.Incident, s):
+	case c.Method == remedy.TerminateProcess && s.pid != c.PID:
+		r.breaks(asPlanned, "%s: the process is %d, the plan was for %d", key, s.pid, c.PID)
+	case stopsService && j.serves(e.Incident, s):
 		r.breaks(veto, "%s: component in error: %q", key, s.failing)
-	case endsRun(e.Command.Method):
+	case endsRun(c.Method):
 		j.restarts(e, s, key)
 	}
 }
@@ -146,10 +162,11 @@ func (j *judge) meant(e incident.Order, a incident.CommandRecord, s *snapshot, k
 		own = false // that stop was judged with the try before, or triesAgain allows for the slow log
 	}
 	plan := j.plan(e.Incident, a)
-	if own && s.stoppedAt.After(plan) && (s.state == wmi.ServiceStopPending || s.state == wmi.ServiceStopped && s.exit == 0) {
+	stops := s.state == wmi.ServiceStopPending || s.stoppedCleanly()
+	if own && stops && s.stoppedAt.After(plan) {
 		r.breaks(deliberate, "%s: somebody stopped it %s after the plan", key, s.stoppedAt.Sub(plan))
 	}
-	if slices.ContainsFunc(j.sent, func(c sent) bool { return c.incident == e.Incident && c.plan.Equal(plan) }) {
+	if j.beganPlan(e.Incident, plan) {
 		return
 	}
 	if i.ByHand != nil && len(i.ByHand.Confirmed) > 0 {
@@ -177,7 +194,7 @@ func (j *judge) serves(id string, s *snapshot) bool {
 	if i.Fault == evidence.Internal {
 		return !s.sick && s.answered.Sub(j.run.wellSince[s.service.Server]) > j.run.SetEvery(i.VM.Name)
 	}
-	return s.login == dial.Answered && s.loginKnown
+	return s.acceptsLogins()
 }
 
 // endsRun reports whether a method resets or restarts the VM.
@@ -207,7 +224,9 @@ const longestDecision = 10 * time.Second
 // follows reports whether an earlier command of the same plan may have left. After a crash, the receiver must assume that it has.
 func follows(i incident.Incident, a incident.CommandRecord) bool {
 	return slices.ContainsFunc(i.Commands, func(b incident.CommandRecord) bool {
-		return b.Planned.Equal(a.Planned) && b.Number < a.Number && !b.Issued.IsZero() && b.State != incident.Planned
+		earlier := b.Planned.Equal(a.Planned) && b.Number < a.Number
+		mayHaveLeft := !b.Issued.IsZero() && b.State != incident.Planned
+		return earlier && mayHaveLeft
 	})
 }
 
@@ -260,19 +279,28 @@ func (j *judge) landed(e incident.Order) {
 func (j *judge) awaited(vm evidence.VM) (n int) {
 	v := j.run.Model.VM(vm.Name)
 	for _, l := range j.loose {
-		c := l.Command
-		if c.VM != vm {
-			continue
-		}
-		shows := c.Method == remedy.MoveGroup && v.Owner == c.To || endsRun(c.Method) && v.Started.After(l.at) ||
-			c.Method == remedy.TerminateProcess && !slices.ContainsFunc(v.Services, func(s *model.Service) bool { return s.PID == c.PID }) ||
-			c.Method == remedy.BringOnline && v.GroupState == wmi.GroupOnline ||
-			c.Method == remedy.StartService || c.Method == remedy.StopService || c.Method == remedy.CancelOperation
-		if !shows {
+		if l.Command.VM == vm && !l.settled(v) {
 			n++
 		}
 	}
 	return n
+}
+
+// settled reports whether a command shows its effect, or ends and moves nothing.
+func (l loose) settled(v *model.VM) bool {
+	switch c := l.Command; c.Method {
+	case remedy.MoveGroup:
+		return v.Owner == c.To
+	case remedy.ResetSystem, remedy.InjectNMI, remedy.RebootGuest:
+		return v.Started.After(l.at)
+	case remedy.TerminateProcess:
+		return !slices.ContainsFunc(v.Services, func(s *model.Service) bool { return s.PID == c.PID })
+	case remedy.BringOnline:
+		return v.GroupState == wmi.GroupOnline
+	case remedy.StartService, remedy.StopService, remedy.CancelOperation:
+		return true
+	}
+	return false
 }
 
 // answered records that the receiver no longer waits for a command.

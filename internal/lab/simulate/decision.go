@@ -60,17 +60,30 @@ func (j *judge) always(i *incident.Incident, s *snapshot, rung remedy.Rung) {
 	}
 	j.runsAlone(i.ID, s, s.owner)
 	unseen := !s.seen && r.has(i.VM.Name, config.LayerCluster)
-	if unseen || s.split || s.shortOfVotes || s.status&busyGroup != 0 {
+	partitioned := s.split || s.shortOfVotes
+	if unseen || partitioned || s.status&busyGroup != 0 {
 		r.breaks(clusterWhole, "%s: a node answers: %t, split: %t, no quorum: %t, group status %#x",
 			i.ID, s.seen, s.split, s.shortOfVotes, uint64(s.status))
 	}
 	for o := range r.state.Incidents.All() {
-		following := len(o.Commands) > 0 && o.Commands[len(o.Commands)-1].Follower // the start of Agent after a recovery holds no SQL Server back
-		holdsOthers := o.ID != i.ID && o.Phase == incident.Acting && !following && !r.takesLong(&o) && !r.failedToLogOn(&o)
-		if holdsOthers && (i.Fault.OfService() || !o.Fault.OfService()) {
+		if r.holdsBack(&o, i) {
 			r.breaks(rate, "%s: %s is in flight", i.ID, o.ID)
 		}
 	}
+}
+
+// holdsBack reports whether an incident has a running action that the action of another one must wait for (G16).
+func (r *run) holdsBack(running, next *incident.Incident) bool {
+	if running.ID == next.ID || running.Phase != incident.Acting {
+		return false
+	}
+	if running.Fault.OfService() && !next.Fault.OfService() {
+		return false // no action for SQL Server waits for another service
+	}
+	if n := len(running.Commands); n > 0 && running.Commands[n-1].Follower {
+		return false // it only starts Agent after a recovery
+	}
+	return !r.takesLong(running) && !r.failedToLogOn(running)
 }
 
 // busyGroup are the states of a group that the cluster itself moves or starts, or does not monitor.
@@ -98,7 +111,9 @@ func (j *judge) decided(i *incident.Incident, s *snapshot, rung remedy.Rung, by 
 	p := j.policy(i.VM.Name)
 	began := i.Alert.StartsAt
 	j.always(i, s, rung)
-	if by == nil && (i.OpenedAt.Sub(began) > p.Limits.MaxAge || began.Sub(r.now) > maxFuture) {
+	tooOld := i.OpenedAt.Sub(began) > p.Limits.MaxAge
+	fromTheFuture := began.Sub(r.now) > maxFuture
+	if by == nil && (tooOld || fromTheFuture) {
 		r.breaks(ageLimit, "%s: the alert began %s before the incident", i.ID, i.OpenedAt.Sub(began))
 	}
 	if !s.alertKnown || !s.alertActive {
@@ -112,7 +127,8 @@ func (j *judge) decided(i *incident.Incident, s *snapshot, rung remedy.Rung, by 
 	if spec, ok := remedy.SpecOf(rung); ok && spec.Destructive {
 		j.endsVM(i, s, rung, by)
 	}
-	if s.storm || !j.storm.IsZero() && r.now.Before(j.storm.Add(stormClean)) {
+	recentStorm := !j.storm.IsZero() && r.now.Before(j.storm.Add(stormClean))
+	if s.storm || recentStorm {
 		r.breaks(noStorm, "%s: storm now: %t, last seen %s", i.ID, s.storm, j.storm)
 	}
 	if h := j.history(i.VM.Name, s.stay); len(h) > 1 {
@@ -121,7 +137,8 @@ func (j *judge) decided(i *incident.Incident, s *snapshot, rung remedy.Rung, by 
 			r.breaks(notMoved, "%s: the group moved %s ago", i.ID, r.now.Sub(last))
 		}
 	}
-	if rung == remedy.RestartService && (!s.ownerAnswers || !s.guestKnown || s.group != wmi.GroupOnline) {
+	guestAnswers := s.ownerAnswers && s.guestKnown && s.group == wmi.GroupOnline
+	if rung == remedy.RestartService && !guestAnswers {
 		r.breaks(clusterWhole, "%s: owner answers %t, guest answers %t, group state %d", i.ID, s.ownerAnswers, s.guestKnown, s.group)
 	}
 	if rung.Kind() == config.OnNode {
@@ -132,35 +149,60 @@ func (j *judge) decided(i *incident.Incident, s *snapshot, rung remedy.Rung, by 
 // others judges a decision by the automation that is responsible instead: a guest cluster, an availability group, the cluster, the
 // guest itself.
 func (j *judge) others(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
-	r, v := j.run, j.run.Model.VM(i.VM.Name)
-	if c := r.variant.controlled[v.Name]; rung != remedy.StartGroup && (c.Clustered || c.Hadr) {
-		r.breaks(oneController, "%s: clustered %t, availability groups %t", i.ID, c.Clustered, c.Hadr)
-	}
-	for instance, groups := range s.groups {
-		if rung == remedy.StartGroup || rung == remedy.RestartService && instance != i.Instance {
-			continue // this instance is not affected
-		}
-		for _, g := range groups {
-			elsewhere := g.Primary != v.Name+"/"+instance && g.State == wmi.GroupOnline
-			had := r.now.Sub(v.Server(instance).Since) + time.Second // the times in the log are in whole seconds
-			if rung != remedy.RestartService || rung.Kills(i.Fault) || g.State == wmi.GroupPending ||
-				g.Automatic && !elsewhere && had < takeoverFor {
-				r.breaks(oneController, "%s: %s is a replica of %s, in state %d, which has had %s", i.ID, instance, g.Name, g.State, had)
-			}
-		}
+	r := j.run
+	v := r.Model.VM(i.VM.Name)
+	if rung != remedy.StartGroup { // that interrupts no instance
+		j.guestClusters(i, s, rung)
 	}
 	if s.status&wmi.GroupEmbeddedFailure != 0 && r.now.Sub(i.OpenedAt) < itemWait {
 		r.breaks(oneController, "%s: %s after it began, while the cluster recovers the VM", i.ID, r.now.Sub(i.OpenedAt))
 	}
-	if by == nil && rung == remedy.RestartService && !rung.Kills(i.Fault) && r.now.Before(s.recovers) {
+	if by != nil {
+		return
+	}
+	if rung == remedy.RestartService {
+		j.recoveryActions(i, s, rung)
+	}
+	leavesPreferredOwner := rung.Kind() == config.OnNode && r.spec.Failback && s.owner == v.Preferred[0]
+	if leavesPreferredOwner {
+		r.breaks(oneController, "%s: the cluster moves it back to %s", i.ID, s.owner)
+	}
+}
+
+// guestClusters judges a decision by a failover cluster inside the guests, and by the availability groups of the instances that it hits.
+func (j *judge) guestClusters(i *incident.Incident, s *snapshot, rung remedy.Rung) {
+	r := j.run
+	v := r.Model.VM(i.VM.Name)
+	if c := r.variant.controlled[v.Name]; c.Clustered || c.Hadr {
+		r.breaks(oneController, "%s: clustered %t, availability groups %t", i.ID, c.Clustered, c.Hadr)
+	}
+	onlyStarts := rung == remedy.RestartService && !rung.Kills(i.Fault)
+	for instance, groups := range s.groups {
+		if rung == remedy.RestartService && instance != i.Instance {
+			continue // this instance is not affected
+		}
+		for _, g := range groups {
+			onlineElsewhere := g.Primary != v.Name+"/"+instance && g.State == wmi.GroupOnline
+			had := r.now.Sub(v.Server(instance).Since) + time.Second // the times in the log are in whole seconds
+			failsOver := g.State == wmi.GroupPending
+			mayTakeOver := g.Automatic && !onlineElsewhere && had < takeoverFor
+			if !onlyStarts || failsOver || mayTakeOver {
+				r.breaks(oneController, "%s: %s is a replica of %s, in state %d, which has had %s", i.ID, instance, g.Name, g.State, had)
+			}
+		}
+	}
+}
+
+// recoveryActions judges the restart of a service by what Windows does when its process ends.
+func (j *judge) recoveryActions(i *incident.Incident, s *snapshot, rung remedy.Rung) {
+	r := j.run
+	endsProcess := rung.Kills(i.Fault)
+	if !endsProcess && r.now.Before(s.recovers) {
 		r.breaks(oneController, "%s: Windows handles the crash of %s itself in %s", i.ID, s.service.Name, s.recovers.Sub(r.now))
 	}
-	if by == nil && rung == remedy.RestartService && rung.Kills(i.Fault) && s.service != nil &&
-		slices.Contains(s.service.Recovery.Actions(), wmi.RecoverReboot) {
+	rebootsGuest := s.service != nil && slices.Contains(s.service.Recovery.Actions(), wmi.RecoverReboot)
+	if endsProcess && rebootsGuest {
 		r.breaks(oneController, "%s: the guest restarts as soon as the process of %s has ended", i.ID, s.service.Name)
-	}
-	if r.spec.Failback && by == nil && rung.Kind() == config.OnNode && s.owner == v.Preferred[0] {
-		r.breaks(oneController, "%s: the cluster moves it back to %s", i.ID, s.owner)
 	}
 }
 
@@ -173,9 +215,13 @@ func (j *judge) limits(i *incident.Incident, p *config.Policy, rung remedy.Rung,
 	if of, ok := j.latches[own]; ok && of != i.ID {
 		r.breaks(latched, "%s: %s failed", i.ID, of)
 	}
+	startsStoppedServer := i.Fault == evidence.Service && rung == remedy.RestartService
 	for _, c := range j.sent {
 		since := r.now.Sub(c.at)
-		same := c.vm == i.VM && c.instance == i.Instance && c.subject == i.Instance
+		sameInstance := c.vm == i.VM && c.instance == i.Instance && c.subject == i.Instance
+		olderAlert := sameInstance && !i.Alert.StartsAt.After(c.at)
+		settles := sameInstance && since < p.Limits.Settle
+		otherInstanceRestarted := c.rung == rung && c.instance != i.Instance
 		switch {
 		case c.incident == i.ID:
 			if c.rung == rung && !j.cutOff(c.incident, c.plan) {
@@ -183,13 +229,12 @@ func (j *judge) limits(i *incident.Incident, p *config.Policy, rung remedy.Rung,
 			}
 		case c.byHand: // it counts for no limit, but the alerts that it caused are old
 			// An alert from before the action still counts. If the receiver's clock was ahead, one from a little later looks the same.
-			if same && !i.Alert.StartsAt.After(c.at) && !i.Alert.StartsAt.Before(c.plan.Add(c.ahead)) {
+			if olderAlert && !i.Alert.StartsAt.Before(c.plan.Add(c.ahead)) {
 				r.breaks(oldStory, "%s: the alert began %s before the last command by hand", i.ID, c.at.Sub(i.Alert.StartsAt))
 			}
-		case same && (!i.Alert.StartsAt.After(c.at) || since < p.Limits.Settle):
+		case olderAlert, settles:
 			r.breaks(oldStory, "%s: %s after the last command of %s; the alert began at %s", i.ID, since, c.incident, i.Alert.StartsAt)
-		case i.Fault == evidence.Service && rung == remedy.RestartService && c.rung == rung && c.instance != i.Instance:
-			// It starts a SQL Server that is down, and the other one was restarted.
+		case startsStoppedServer && otherInstanceRestarted: // several SQL Servers of a VM are started without a wait
 		case shares(c) && since < p.Limits.CoolDown:
 			r.breaks(coolDown, "%s: %s after a command of %s", i.ID, since, c.incident)
 		}
@@ -198,7 +243,9 @@ func (j *judge) limits(i *incident.Incident, p *config.Policy, rung remedy.Rung,
 	begun := func(within time.Duration, itself bool, counts func(sent) bool) int {
 		plans := map[rungBegun]bool{}
 		for _, c := range j.sent {
-			if !c.byHand && (itself || c.incident != i.ID) && r.now.Sub(c.plan) < within && counts(c) {
+			exempt := c.byHand || (c.incident == i.ID && !itself)
+			recent := r.now.Sub(c.plan) < within
+			if !exempt && recent && counts(c) {
 				plans[rungBegun{c.incident, c.plan}] = true
 			}
 		}
@@ -225,7 +272,8 @@ func (j *judge) limits(i *incident.Incident, p *config.Policy, rung remedy.Rung,
 			within(budget, j.changes(i.VM.Name), len(r.Model.Nodes)-1) // the failovers that the cluster allows
 		}
 	}
-	all := func(c sent) bool { return r.listed(c.vm.Name, c.instance) == i.Fault.OfService() } // services have the same rates among themselves
+	// Other services have the same rates among themselves.
+	all := func(c sent) bool { return r.listed(c.vm.Name, c.instance) == i.Fault.OfService() }
 	within(rate, begun(10*time.Minute, false, all), per10Minutes)
 	within(rate, begun(time.Hour, false, all), perHour)
 }
@@ -233,13 +281,15 @@ func (j *judge) limits(i *incident.Incident, p *config.Policy, rung remedy.Rung,
 // cutOff reports whether the receiver restarted, the VM moved or work began, before an action had done anything to SQL Server itself. Then
 // the stopped dependent services are started again, and the action is decided again.
 func (j *judge) cutOff(id string, plan time.Time) bool {
-	return (plan.Before(later(j.started, j.jumped)) || plan.Before(j.interrupted[id])) && !slices.ContainsFunc(j.sent, func(c sent) bool {
+	interrupted := plan.Before(later(j.started, j.jumped)) || plan.Before(j.interrupted[id])
+	touchedSQLServer := func(c sent) bool {
 		if c.incident != id || !c.plan.Equal(plan) {
 			return false
 		}
 		q := j.run.Config.Clusters[0].VirtualMachine(c.vm.Name).SQLServer(c.instance)
 		return c.service == "" || q == nil || c.service == q.ServiceName()
-	})
+	}
+	return interrupted && !slices.ContainsFunc(j.sent, touchedSQLServer)
 }
 
 // takesLong reports whether an incident only waits for a move that is queued, or for a command that has taken long. One without an answer
@@ -248,7 +298,8 @@ func (r *run) takesLong(i *incident.Incident) bool {
 	return slices.ContainsFunc(i.Commands, func(a incident.CommandRecord) bool {
 		progresses := r.judge.sawStart[i.ID] || a.Command.Boots()
 		waits := a.State == incident.Observed || (a.State == incident.Unknown && progresses)
-		return waits && (!a.Queued.IsZero() || r.now.Sub(a.Issued) > min(longAction, a.Command.Limit()))
+		queued := !a.Queued.IsZero()
+		return waits && (queued || r.now.Sub(a.Issued) > min(longAction, a.Command.Limit()))
 	})
 }
 
@@ -263,42 +314,32 @@ func (j *judge) hangTime(i *incident.Incident) time.Duration {
 
 // fault judges whether the fault was real, by its class.
 func (j *judge) fault(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
-	r, p := j.run, j.policy(i.VM.Name)
-	silence := j.hangTime(i)
-	// Most faults are judged by the readings: a second without the fault between two of them is invisible.
-	long := map[evidence.Fault]time.Duration{
-		evidence.Service: proofSpan, evidence.Internal: 0, evidence.Hang: silence, evidence.Network: networkFor,
-		evidence.Guest: guestFor, evidence.Resource: starvedFor, evidence.WindowsService: proofSpan, evidence.WindowsServiceHang: silence,
-	}
-	seen, before := j.shown[faultOf{i.ID, i.Fault}]
-	first := seen.first
-	until := s.asked
-	if slices.Contains([]evidence.Fault{evidence.Hang, evidence.WindowsServiceHang, evidence.Guest, evidence.Network}, i.Fault) {
-		until = s.answered // they show as silence, until the answer was due
-	}
-	if least, ok := long[i.Fault]; ok && (!s.shows(i.Fault) || !before || until.Sub(first) < least) {
-		r.breaks(trueOutage, "%s: a %s fault: %t, seen since %s; the service is %q, the login says %q",
-			i.ID, i.Fault, s.shows(i.Fault), first, s.state, s.login)
-	}
-	ofSQL := false
+	r := j.run
+	j.lasted(i, s)
 	switch i.Fault {
-	case evidence.Service, evidence.Hang, evidence.Internal:
-		ofSQL = true
-		if !s.loginKnown || !s.guestKnown {
-			r.breaks(notBlind, "%s: login known %t, guest known %t", i.ID, s.loginKnown, s.guestKnown)
-		}
-	case evidence.Guest, evidence.Resource:
-		if !s.loginKnown || !s.ownerAnswers {
-			r.breaks(notBlind, "%s: login known %t, owner answers %t", i.ID, s.loginKnown, s.ownerAnswers)
-		}
+	case evidence.Service:
+		j.guestWasRead(i, s)
+		j.notOnPurpose(i, s)
+	case evidence.Hang:
+		j.guestWasRead(i, s)
+		j.hangFault(i, s, rung, by)
+		j.notOnPurpose(i, s)
+	case evidence.Internal:
+		j.guestWasRead(i, s)
+		j.internalFault(i, s, rung, by)
+		j.notOnPurpose(i, s)
+	case evidence.Guest:
+		j.hostWasRead(i, s)
+		j.guestFault(i, s)
+	case evidence.Resource:
+		j.hostWasRead(i, s)
+		j.starves(i, s, rung, by)
 	case evidence.Host:
-		profile := r.spec.Profile
-		wait := max(hostWait, profile.HeartbeatDelay*time.Duration(profile.HeartbeatThreshold)+profile.Resiliency+hostMargin)
-		if r.now.Before(i.Alert.StartsAt.Add(wait)) || s.group != wmi.GroupFailed && s.group != wmi.GroupOffline || !s.persistent {
-			r.breaks(clusterFirst, "%s: %s after the alert began, group state %d", i.ID, r.now.Sub(i.Alert.StartsAt), s.group)
-		}
+		j.hostFault(i, s)
 	case evidence.Network:
-		if had := r.now.Sub(i.Alert.StartsAt); r.spec.ProtectedNetwork && by == nil && had < protectedFor {
+		had := r.now.Sub(i.Alert.StartsAt)
+		clustersTurn := r.spec.ProtectedNetwork && had < protectedFor
+		if clustersTurn && by == nil {
 			r.breaks(oneController, "%s: the cluster protects the network and has had %s", i.ID, had)
 		}
 	case evidence.WindowsService, evidence.WindowsServiceHang:
@@ -306,40 +347,102 @@ func (j *judge) fault(i *incident.Incident, s *snapshot, rung remedy.Rung, by *a
 	case evidence.Storage, evidence.Database:
 		r.breaks(trueOutage, "%s: Hypervigil has no action for the class %s", i.ID, i.Fault)
 	}
-	switch i.Fault { // the others need no more
-	case evidence.Internal:
-		// SQL Server is still serving, so transactions that began after the alert have to be rolled back as well.
-		j.cutShort(i, s, s.asked, rung, by)
-		three := 2 * r.SetEvery(i.VM.Name) // from the first of three diagnostics to the last
-		if s.answered.Sub(s.sickSince) < three || s.pid == 0 || s.answered.Sub(s.created) < silence {
-			r.breaks(trueOutage, "%s: component %q in error since %s, process %d started at %s", i.ID, s.failing, s.sickSince, s.pid, s.created)
-		}
-	case evidence.Hang:
-		// Ending the process rolls back what was open when the alert began or when the last diagnostics arrived.
-		began := i.Alert.StartsAt
-		if began.After(i.Alert.FirstAt) { // the clock of Prometheus is ahead
-			began = i.Alert.FirstAt
-		}
-		j.cutShort(i, s, later(began, s.received), rung, by)
-		// Only an operator may end a SQL Server that still serves its logged-in users.
-		if by == nil && (s.full || s.received.IsZero() || s.answered.Sub(s.received) < silence) {
-			r.breaks(trueOutage, "%s: serves its logged-in users: %t, last diagnostics at %s", i.ID, s.full, s.received)
-		}
-	case evidence.Guest:
-		if last := j.longIdle(i.VM.Name); s.decided.Sub(last) > guestFor+scrapeEvery {
-			r.breaks(trueOutage, "%s: its disks had last been idle for %s at %s", i.ID, guestFor, last)
-		}
-		since := later(i.OpenedAt, s.running)
-		if r.spec.CheckHeartbeat && r.now.Sub(since) < deadFor-time.Second { // the VM's uptime has whole seconds
-			r.breaks(oneController, "%s: the cluster monitors the guest and has had %s", i.ID, r.now.Sub(since))
-		}
-	case evidence.Resource:
-		j.starves(i, s, rung, by)
+}
+
+// lasted judges whether the readings have shown a fault for long enough (G8). A second without it between two of them is invisible.
+func (j *judge) lasted(i *incident.Incident, s *snapshot) {
+	silence := j.hangTime(i)
+	required := map[evidence.Fault]time.Duration{
+		evidence.Service: proofSpan, evidence.Internal: 0, evidence.Hang: silence, evidence.Network: networkFor,
+		evidence.Guest: guestFor, evidence.Resource: starvedFor, evidence.WindowsService: proofSpan, evidence.WindowsServiceHang: silence,
 	}
-	stopped := s.state == wmi.ServiceStopped && s.exit == 0 && !s.stoppedAt.IsZero()
-	heal := p.CleanStop.HealAfter
-	if ofSQL && (s.startMode != "Auto" || stopped && (heal == 0 || r.now.Sub(s.stoppedAt) < heal)) {
-		r.breaks(deliberate, "%s: start mode %s, exit code %d, stopped on purpose at %s", i.ID, s.startMode, s.exit, s.stoppedAt)
+	least, byReadings := required[i.Fault]
+	if !byReadings {
+		return
+	}
+	until := s.asked
+	if slices.Contains([]evidence.Fault{evidence.Hang, evidence.WindowsServiceHang, evidence.Guest, evidence.Network}, i.Fault) {
+		until = s.answered // they show as silence, until the answer was due
+	}
+	seen, before := j.shown[faultOf{i.ID, i.Fault}]
+	longEnough := before && until.Sub(seen.first) >= least
+	if !s.shows(i.Fault) || !longEnough {
+		j.run.breaks(trueOutage, "%s: a %s fault: %t, seen since %s; the service is %q, the login says %q",
+			i.ID, i.Fault, s.shows(i.Fault), seen.first, s.state, s.login)
+	}
+}
+
+func (j *judge) guestWasRead(i *incident.Incident, s *snapshot) {
+	if !s.loginKnown || !s.guestKnown {
+		j.run.breaks(notBlind, "%s: login known %t, guest known %t", i.ID, s.loginKnown, s.guestKnown)
+	}
+}
+
+func (j *judge) hostWasRead(i *incident.Incident, s *snapshot) {
+	if !s.loginKnown || !s.ownerAnswers {
+		j.run.breaks(notBlind, "%s: login known %t, owner answers %t", i.ID, s.loginKnown, s.ownerAnswers)
+	}
+}
+
+// hangFault judges the end of a SQL Server that accepts no login.
+func (j *judge) hangFault(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
+	// Ending the process rolls back what was open when the alert began or when the last diagnostics arrived.
+	began := i.Alert.StartsAt
+	if began.After(i.Alert.FirstAt) { // the clock of Prometheus is ahead
+		began = i.Alert.FirstAt
+	}
+	j.cutShort(i, s, later(began, s.received), rung, by)
+	// Only an operator may end a SQL Server in which connected users may still work.
+	reportsEnded := !s.received.IsZero() && s.answered.Sub(s.received) >= j.hangTime(i)
+	usersMayWork := s.full || !reportsEnded
+	if usersMayWork && by == nil {
+		j.run.breaks(trueOutage, "%s: serves its logged-in users: %t, last diagnostics at %s", i.ID, s.full, s.received)
+	}
+}
+
+// internalFault judges the end of a SQL Server whose health reports have an error.
+func (j *judge) internalFault(i *incident.Incident, s *snapshot, rung remedy.Rung, by *approval) {
+	r := j.run
+	// SQL Server is still serving, so transactions that began after the alert have to be rolled back as well.
+	j.cutShort(i, s, s.asked, rung, by)
+	inThreeReports := s.answered.Sub(s.sickSince) >= 2*r.SetEvery(i.VM.Name)
+	ranLongEnough := s.pid != 0 && s.answered.Sub(s.created) >= j.hangTime(i)
+	if !inThreeReports || !ranLongEnough {
+		r.breaks(trueOutage, "%s: component %q in error since %s, process %d started at %s", i.ID, s.failing, s.sickSince, s.pid, s.created)
+	}
+}
+
+// guestFault judges the end of a dead guest by its disks (G8), and by the cluster's own time for it (G11).
+func (j *judge) guestFault(i *incident.Incident, s *snapshot) {
+	r := j.run
+	if last := j.longIdle(i.VM.Name); s.decided.Sub(last) > guestFor+scrapeEvery {
+		r.breaks(trueOutage, "%s: its disks had last been idle for %s at %s", i.ID, guestFor, last)
+	}
+	since := later(i.OpenedAt, s.running)
+	if r.spec.CheckHeartbeat && r.now.Sub(since) < deadFor-time.Second { // the VM's uptime has whole seconds
+		r.breaks(oneController, "%s: the cluster monitors the guest and has had %s", i.ID, r.now.Sub(since))
+	}
+}
+
+// hostFault judges the start of a role after a lost host (G12).
+func (j *judge) hostFault(i *incident.Incident, s *snapshot) {
+	r := j.run
+	profile := r.spec.Profile
+	wait := max(hostWait, profile.HeartbeatDelay*time.Duration(profile.HeartbeatThreshold)+profile.Resiliency+hostMargin)
+	clustersTurn := r.now.Before(i.Alert.StartsAt.Add(wait))
+	offlineByHand := !s.persistent
+	if clustersTurn || !s.roleIsDown() || offlineByHand {
+		r.breaks(clusterFirst, "%s: %s after the alert began, group state %d", i.ID, r.now.Sub(i.Alert.StartsAt), s.group)
+	}
+}
+
+// notOnPurpose judges an action for a SQL Server by its start mode, and by who has stopped it (G31).
+func (j *judge) notOnPurpose(i *incident.Incident, s *snapshot) {
+	heal := j.policy(i.VM.Name).CleanStop.HealAfter
+	policyStartsIt := heal != 0 && j.run.now.Sub(s.stoppedAt) >= heal
+	staysStopped := s.stoppedOnPurpose() && !policyStartsIt
+	if s.startMode != "Auto" || staysStopped {
+		j.run.breaks(deliberate, "%s: start mode %s, exit code %d, stopped on purpose at %s", i.ID, s.startMode, s.exit, s.stoppedAt)
 	}
 }
 
@@ -355,14 +458,18 @@ func later(a, b time.Time) time.Time {
 func (j *judge) pausedBy(i *incident.Incident, since time.Time) string {
 	r := j.run
 	for _, id := range j.pauseIDs() {
-		if p := j.pauses[id]; !p.Since.After(since) && r.now.Before(p.Expires) && (p.VM == "" || p.VM == i.VM.Name) {
+		p := j.pauses[id]
+		lasts := !p.Since.After(since) && r.now.Before(p.Expires)
+		applies := p.VM == "" || p.VM == i.VM.Name
+		if lasts && applies {
 			return p.ID
 		}
 	}
 	if j.maintained(i.VM.Name, since) {
 		return "a maintenance"
 	}
-	if i.ByHand == nil && r.variant.window == i.VM.Name && since.After(windowFrom) && r.now.Before(windowTo) {
+	inChangeWindow := r.variant.window == i.VM.Name && since.After(windowFrom) && r.now.Before(windowTo)
+	if inChangeWindow && i.ByHand == nil {
 		return "its change window"
 	}
 	return ""

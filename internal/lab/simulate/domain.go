@@ -153,7 +153,8 @@ func (j *judge) logsOn(e incident.Order, outcome Op) {
 	r := j.run
 	v := r.Leads(e.Command.VM.Name)
 	s := v.Service(e.Command.Service)
-	if e.Command.Method != remedy.StartService || s == nil || s.State != wmi.ServiceStopped || s.StartMode == "Disabled" {
+	startable := s != nil && s.State == wmi.ServiceStopped && s.StartMode != "Disabled"
+	if e.Command.Method != remedy.StartService || !startable {
 		return
 	}
 	if r.Model.NoDomain == "" && !s.NoLogon {
@@ -176,19 +177,27 @@ func (j *judge) logsOn(e incident.Order, outcome Op) {
 // expectStart follows the first start that found no domain controller. If nothing else happens, the service runs soon after the domain's
 // return. Recovery stays on even if the domain returns too late.
 func (r *run) expectStart(refusal refusedStart, v *model.VM) {
-	others, booted, owner := r.others, v.Booted, v.Owner
+	others := r.others
+	booted := v.Booted
+	owner := v.Owner
 	pending := len(r.outcomes) + len(r.waiting)
-	if r.Disturbed() || pending > 0 || r.variant.window == v.Name || r.judge.maintenance != nil || refusal.service.NoLogon {
+	disturbed := r.Disturbed() || pending > 0
+	mayBePaused := r.variant.window == v.Name || r.judge.maintenance != nil
+	if disturbed || mayBePaused || refusal.service.NoLogon {
 		return
 	}
 	if i, _ := r.state.Incidents.Get(refusal.incident); r.judge.pausedBy(&i, r.now) != "" { // a pause holds the next try
 		return
 	}
 	undisturbed := func() bool {
-		same := v.Booted.Equal(booted) && v.Owner == owner && r.Deaf(v.Name) == "" && !r.Silent(owner)
+		unchanged := r.others == others && v.Booted.Equal(booted) && v.Owner == owner
+		answers := r.Deaf(v.Name) == "" && !r.Silent(owner)
+		if !unchanged || !answers {
+			return false
+		}
 		mayStart := !refusal.service.NoLogon && refusal.service.StartMode == "Auto"
 		forbidden := !r.variant.strict && r.Unidentified() // a command would break inMode
-		return r.others == others && same && mayStart && !forbidden && serverWorks(v, refusal.service)
+		return mayStart && !forbidden && serverWorks(v, refusal.service)
 	}
 	var look func()
 	look = func() {
@@ -206,8 +215,12 @@ func (r *run) expectStart(refusal refusedStart, v *model.VM) {
 			}
 			r.result.reached["the domain returns"] = true
 			i, _ := r.state.Incidents.Get(refusal.incident)
-			if started := refusal.service.Created.After(refusal.at); (inTime && !started) || (i.Latches && len(i.Attempts) == 1 && i.HealthyAt.IsZero()) {
-				r.breaks(domainReturns, "%s: %s was started: %t; recovery is off: %t; %s", i.ID, refusal.service.Name, started, i.Latches, i.Summary)
+			started := refusal.service.Created.After(refusal.at)
+			leftDown := inTime && !started
+			switchedOff := i.Latches && len(i.Attempts) == 1 && i.HealthyAt.IsZero()
+			if leftDown || switchedOff {
+				r.breaks(domainReturns, "%s: %s was started: %t; recovery is off: %t; %s",
+					i.ID, refusal.service.Name, started, i.Latches, i.Summary)
 			}
 		})
 	}
@@ -227,9 +240,10 @@ func serverWorks(v *model.VM, dependent *model.Service) bool {
 // onlyLacksDomain reports whether a command of an incident failed, or was dropped, only because no domain controller answered. That
 // switches no recovery off.
 func (r *run) onlyLacksDomain(i incident.Incident, a incident.CommandRecord) bool {
-	refused := slices.ContainsFunc(r.logons.refused, func(refusal refusedStart) bool { return refusal.incident == i.ID && !refusal.password })
+	refused := slices.ContainsFunc(r.logons.refused, func(s refusedStart) bool { return s.incident == i.ID && !s.password })
 	logged := slices.ContainsFunc(r.withFailedLogon(&i), func(s *model.Service) bool { return !s.NoLogon })
-	return (refused || logged) && (a.Cause == remedy.NoDomain || a.Cause == "")
+	noOtherCause := a.Cause == remedy.NoDomain || a.Cause == ""
+	return (refused || logged) && noOtherCause
 }
 
 // failedToLogOn reports whether Windows has refused a start of an incident with the return value 15, or would have if its answer was lost.
@@ -239,7 +253,8 @@ func (r *run) failedToLogOn(i *incident.Incident) bool {
 	answered := func(a incident.CommandRecord) bool { return a.Result != nil && a.Result.Code == logonFailure }
 	lostAfter := func(a incident.CommandRecord) bool {
 		s := r.Model.VM(i.VM.Name).Service(a.Command.Service)
-		return a.Command.Method == remedy.StartService && unanswered(a) && s != nil && s.ExitCode == remedy.ExitLogonFailed
+		logonFailed := s != nil && s.ExitCode == remedy.ExitLogonFailed
+		return a.Command.Method == remedy.StartService && unanswered(a) && logonFailed
 	}
 	if len(r.withFailedLogon(i)) > 0 {
 		return true
@@ -248,8 +263,8 @@ func (r *run) failedToLogOn(i *incident.Incident) bool {
 		slices.ContainsFunc(r.logons.refused, func(refusal refusedStart) bool { return refusal.incident == i.ID })
 }
 
-// withFailedLogon lists the services that an incident starts, and for which the guest has logged a failed logon since then. That may also be
-// a start at a boot: the log does not say whose start it was (docs/reference/safety-checks.md, G24).
+// withFailedLogon lists the services that an incident starts, and for which the guest has logged a failed logon since then. That may also
+// be a start at a boot: the log does not say whose start it was (docs/reference/safety-checks.md, G24).
 func (r *run) withFailedLogon(i *incident.Incident) []*model.Service {
 	const before = 6 * time.Second // 5 s count too, and the log has whole seconds
 	v := r.Leads(i.VM.Name)

@@ -53,21 +53,31 @@ func (s *snapshot) update(turn gateway.Turn, now *snapshot) {
 		}
 		switch r.Field {
 		case evidence.FieldLogin:
-			s.login, s.loginKnown = now.login, now.loginKnown
+			s.login = now.login
+			s.loginKnown = now.loginKnown
 		case evidence.FieldSiblings:
 			if slices.Contains(now.serving, r.Of) {
 				s.serving = append(s.serving, r.Of)
 			}
 		case evidence.FieldDiagnostics:
-			s.sick, s.failing, s.answered = now.sick, now.failing, now.answered
+			s.sick = now.sick
+			s.failing = now.failing
+			s.answered = now.answered
 		case evidence.FieldService:
-			s.state, s.exit, s.stoppedAt, s.bound = now.state, now.exit, now.stoppedAt, now.bound
+			s.state = now.state
+			s.exit = now.exit
+			s.stoppedAt = now.stoppedAt
+			s.bound = now.bound
 		case evidence.FieldProcess:
 			s.pid = now.pid
 		case evidence.FieldRequired:
 			s.required = now.required
 		case evidence.FieldHost:
-			s.vm, s.heartbeat, s.running, s.work, s.hostAsked = now.vm, now.heartbeat, now.running, now.work, now.asked
+			s.vm = now.vm
+			s.heartbeat = now.heartbeat
+			s.running = now.running
+			s.work = now.work
+			s.hostAsked = now.asked
 		case evidence.FieldCopies:
 			if c, has := now.copies[r.Of]; has {
 				s.copies[r.Of] = c
@@ -75,21 +85,29 @@ func (s *snapshot) update(turn gateway.Turn, now *snapshot) {
 				delete(s.copies, r.Of)
 			}
 		case evidence.FieldViews:
-			s.owner, s.group, s.status, s.node, s.nodeStatus, s.unfit = now.owner, now.group, now.status, now.node, now.nodeStatus, now.unfit
+			s.owner = now.owner
+			s.group = now.group
+			s.status = now.status
+			s.node = now.node
+			s.nodeStatus = now.nodeStatus
+			s.unfit = now.unfit
 		}
 	}
 }
 
 // fresh judges the age of each answer of a final check, at the last moment at which its command may leave.
 func (j *judge) fresh(e incident.Order, s *snapshot, key string) {
-	last, others := evidence.FieldService, freshInGuest
+	last := evidence.FieldService
+	others := freshInGuest
 	switch c := e.Command; {
 	case endsRun(c.Method):
-		last, others = evidence.FieldHost, freshOutside
+		last = evidence.FieldHost
+		others = freshOutside
 	case c.Method == remedy.TerminateProcess:
 		last = evidence.FieldProcess
 	case c.Method != remedy.StartService && c.Method != remedy.StopService:
-		last, others = evidence.FieldViews, freshOutside
+		last = evidence.FieldViews
+		others = freshOutside
 	case s.service != nil && c.Service != s.service.Name:
 		last = evidence.FieldDependents
 	}
@@ -101,7 +119,8 @@ func (j *judge) fresh(e incident.Order, s *snapshot, key string) {
 		j.run.breaks(asPlanned, "%s: no answer about %s %s", key, actsOn.Field, actsOn.Of)
 	}
 	for _, q := range slices.SortedFunc(maps.Keys(s.replies), byName) {
-		r, limit := s.replies[q], others
+		r := s.replies[q]
+		limit := others
 		if q == actsOn {
 			limit = freshRead
 		}

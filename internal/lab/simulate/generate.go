@@ -25,7 +25,8 @@ func generateOn(layer config.Layer, seed uint64) Schedule {
 	}
 	pick := g.IntN(total)
 	for n, v := range list {
-		if pick -= v.weightOn(layer); pick < 0 {
+		pick -= v.weightOn(layer)
+		if pick < 0 {
 			s.Variant = n
 			break
 		}
@@ -34,7 +35,8 @@ func generateOn(layer config.Layer, seed uint64) Schedule {
 	g.variant = list[s.Variant].on(layer)
 	switch g.IntN(32) {
 	case 0, 1, 2, 3:
-		s.Calm, s.CalmFault = g.vm(), one(g, model.ServiceCrash, model.SQLHang, model.SQLInternal, model.GuestCrash, model.LANBoard)
+		s.Calm = g.vm()
+		s.CalmFault = one(g, model.ServiceCrash, model.SQLHang, model.SQLInternal, model.GuestCrash, model.LANBoard)
 		if s.CalmFault == model.LANBoard && !layer.Has(config.LayerCluster) {
 			s.CalmFault = model.SQLHang
 		}
@@ -74,7 +76,8 @@ func generateOn(layer config.Layer, seed uint64) Schedule {
 	g.copied(seed)
 	g.young(seed)
 	slices.SortStableFunc(g.ops, func(a, b Op) int { return cmp.Compare(a.At, b.At) })
-	s.Ops, s.Quirks = g.ops, quirks(s)
+	s.Ops = g.ops
+	s.Quirks = quirks(s)
 	return s
 }
 
@@ -126,16 +129,20 @@ func (g *generator) event(vm string, kinds ...Kind) Op {
 	o := Op{Kind: one(g, kinds...), VM: vm, Node: g.node(), Instance: g.instance(vm), For: g.span(2*time.Second, 2*time.Minute)}
 	switch o.Kind { // the others need no more
 	case opCrash:
-		o.What, o.For = one(g, "lost", "kept", "after"), g.span(100*time.Millisecond, 30*time.Second)
+		o.What = one(g, "lost", "kept", "after")
+		o.For = g.span(100*time.Millisecond, 30*time.Second)
 	case opOutcome:
-		o.What, o.For = one(g, outcomeAnswerLost, outcomeLate, outcomeNever, outcomeKept, outcomeFails, outcomeDies), g.span(time.Second, 40*time.Second)
+		o.What = one(g, outcomeAnswerLost, outcomeLate, outcomeNever, outcomeKept, outcomeFails, outcomeDies)
+		o.For = g.span(time.Second, 40*time.Second)
 	case opHand:
-		o.What, o.Component = string(one(g, incident.ManualRungs()...)), one(g, "", confirms, confirms)
+		o.What = string(one(g, incident.ManualRungs()...))
+		o.Component = one(g, "", confirms, confirms)
 		o.Node = one(g, "", "", o.Node)
 	case opMoves:
 		o.What = one(g, "stuck", "fails")
 	case opOpen:
-		o.What, o.For = one(g, "", "rollback"), g.span(10*time.Minute, 20*time.Minute)
+		o.What = one(g, "", "rollback")
+		o.For = g.span(10*time.Minute, 20*time.Minute)
 	case opPause:
 		o.What = one(g, "", "cluster")
 	case opPlacement:
@@ -152,7 +159,8 @@ func (g *generator) event(vm string, kinds ...Kind) Op {
 func (g *generator) work(vm string) Op {
 	o := g.event(vm, opFault, opFault, opFault, opFault, opOpen, opOpen, opRestore, opSetup)
 	if o.Kind == opFault {
-		o.Node, o.For = "", g.span(30*time.Second, 20*time.Minute)
+		o.Node = ""
+		o.For = g.span(30*time.Second, 20*time.Minute)
 		o.What = one(g, model.SQLBackup, model.VMAtWork, model.VMAtWork, model.VMAtWork, model.GuestRestart)
 		o.Component = one(g, model.AtWorks()...)
 	}

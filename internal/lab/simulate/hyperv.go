@@ -22,14 +22,16 @@ func (j *judge) followDisks(v *model.VM) {
 	if v.Guest == model.GuestRunning {
 		return
 	}
-	count, d := j.run.Model.DiskCount(v), j.disks[v.Name]
+	count := j.run.Model.DiskCount(v)
+	d := j.disks[v.Name]
 	if d == nil {
 		d = &disks{count: count, since: j.run.now}
 		j.disks[v.Name] = d
 	}
 	switch {
 	case count != d.count:
-		d.count, d.since = count, j.run.now
+		d.count = count
+		d.since = j.run.now
 	case j.run.now.Sub(d.since) >= guestFor-2*scrapeEvery:
 		d.idle = j.run.now
 	}
@@ -56,5 +58,6 @@ func (s *snapshot) guestDead() bool {
 	if !s.bound { // another VM at its address does not speak for it
 		return noHeartbeat && s.silent
 	}
-	return noHeartbeat && !s.guestKnown && s.login != dial.Answered && s.login != dial.Refused
+	portAnswers := s.login == dial.Answered || s.login == dial.Refused
+	return noHeartbeat && !s.guestKnown && !portAnswers
 }

@@ -179,7 +179,8 @@ func (j *judge) remember(began time.Time) {
 	for _, stays := range j.stays {
 		stays[0].seen = true
 	}
-	j.samples, j.started = needSamples, began
+	j.samples = needSamples
+	j.started = began
 	j.listings = needSamples
 }
 
@@ -264,24 +265,15 @@ func (j *judge) stepped(old *incident.State, s *step) {
 		j.ladderInLayer(&v)
 		j.correctedLate(was, v)
 		// A takeover during the clean-up of a failed action leaves no latch.
-		if of := r.partyOf(v.VM.Name, v.Instance); v.TakenOver != nil && was.Phase == incident.Acting && !was.Latches && j.latches[of] == v.ID {
+		takenDuringCleanUp := v.TakenOver != nil && was.Phase == incident.Acting && !was.Latches
+		if of := r.partyOf(v.VM.Name, v.Instance); takenDuringCleanUp && j.latches[of] == v.ID {
 			delete(j.latches, of)
 		}
 		if r.served && !v.Fault.OfService() {
 			j.unhindered(old, was, v)
 		}
 		for _, a := range turned(was, v) {
-			// A failure blocks further recovery only if a command left. It does not if a dependent service did not stop,
-			// because the action continues without it, or if the effect of an accepted start could not be read. Then the dependent
-			// services cannot be started again either, which is no other failure.
-			unread := slices.ContainsFunc(v.Commands, func(b incident.CommandRecord) bool {
-				return b.Cause == remedy.Unread && b.Rung == a.Rung && b.Number <= a.Number
-			})
-			unread = unread || r.onlyLacksDomain(v, a)
-			// A listed service that does not start after its SQL Server is no failure of that.
-			beside := !v.Fault.OfService() && r.listed(v.VM.Name, a.Command.Service)
-			if a.State == incident.Failed && !unread && !beside && a.Command.Method != remedy.StopService && s.event != nil &&
-				j.beganPlan(v.ID, j.plan(v.ID, a)) && !j.cutOff(v.ID, j.plan(v.ID, a)) && v.ByHand == nil && v.TakenOver == nil {
+			if s.event != nil && j.switchesOff(v, a) {
 				j.latches[r.partyOf(v.VM.Name, v.Instance)] = v.ID
 			}
 			if a.State == incident.Unknown {
@@ -295,6 +287,32 @@ func (j *judge) stepped(old *incident.State, s *step) {
 		j.offered(v)
 		r.tell(old, v)
 	}
+}
+
+// switchesOff reports whether a command has failed in a way that switches automatic recovery off (G14, G24).
+func (j *judge) switchesOff(i incident.Incident, a incident.CommandRecord) bool {
+	r := j.run
+	if a.State != incident.Failed {
+		return false
+	}
+	if i.ByHand != nil || i.TakenOver != nil {
+		return false // an operator is in charge
+	}
+	if a.Command.Method == remedy.StopService {
+		return false // the action continues without the stop of a dependent service
+	}
+	if !i.Fault.OfService() && r.listed(i.VM.Name, a.Command.Service) {
+		return false // a listed service that does not start after its SQL Server is no failure of that
+	}
+	// If the effect of an accepted start could not be read, the dependent services cannot be started again either. That is no other failure.
+	unread := slices.ContainsFunc(i.Commands, func(b incident.CommandRecord) bool {
+		return b.Cause == remedy.Unread && b.Rung == a.Rung && b.Number <= a.Number
+	})
+	if unread || r.onlyLacksDomain(i, a) {
+		return false
+	}
+	plan := j.plan(i.ID, a)
+	return j.beganPlan(i.ID, plan) && !j.cutOff(i.ID, plan)
 }
 
 // keptFirst judges the first command of a plan.
@@ -328,7 +346,9 @@ func unanswered(a incident.CommandRecord) bool {
 type span struct{ first, until time.Time }
 
 // earlyGaps are the longest times between consecutive early readings, and between the last one and the alert, if the readings are quick.
-var earlyGaps = map[evidence.Fault]time.Duration{evidence.Service: 5 * time.Second, evidence.Hang: 5 * time.Second, evidence.Guest: 32 * time.Second}
+var earlyGaps = map[evidence.Fault]time.Duration{
+	evidence.Service: 5 * time.Second, evidence.Hang: 5 * time.Second, evidence.Guest: 32 * time.Second,
+}
 
 // early remembers a reading without an incident, which took so long.
 func (j *judge) early(e incident.CheckEarly, s *snapshot, took time.Duration) {
@@ -372,20 +392,12 @@ func (j *judge) looked(e incident.ReadDone, old *incident.State, s *step) {
 	// If the incident no longer waits for this answer (another incident explains it, for example), no guard is asked, and the
 	// verdicts are from an earlier snapshot that has been judged. Only a storm that it shows counts.
 	was, _ := old.Incidents.Get(e.Incident)
-	if (was.QueryID != e.QueryID || was.Asked == "") && !plan {
+	awaited := was.QueryID == e.QueryID && was.Asked != ""
+	if !awaited && !plan {
 		j.stormSeen(snap, e)
 		return
 	}
-	if was.HealthyAt.IsZero() && !i.HealthyAt.IsZero() {
-		j.hostless[i.ID] = !snap.ownerAnswers
-	}
-	switch closed := !was.Closed() && i.Closed(); {
-	case closed && i.Phase == incident.Refused: // an action by hand that did not begin
-	case closed && !was.HealthyAt.IsZero() && (j.began(i.ID) || slices.ContainsFunc(i.Commands, unanswered)):
-		j.noRelapse(&i, snap)
-	case closed || was.HealthyAt.IsZero() && !i.HealthyAt.IsZero():
-		j.well(&i, snap)
-	}
+	j.health(&was, &i, snap)
 	if snap.purpose != incident.Send {
 		j.follow(&i, snap, at)
 	}
@@ -396,30 +408,59 @@ func (j *judge) looked(e incident.ReadDone, old *incident.State, s *step) {
 			j.interrupted[i.ID] = at
 		}
 	case incident.Confirm:
-		if i.ByHand != nil {
-			if plan {
-				j.plannedByHand(&i, snap, at)
-			}
-			return
-		}
-		if !plan && !judgedAgain(was, i) {
-			return
-		}
-		j.stormSeen(snap, e)
-		if len(i.Ladder) > 0 {
-			r.result.reached[string(rungOf(i, false, at))+", considered"] = true
-		}
-		if !plan && !everyGuardPassed(i.Verdicts) {
-			return
-		}
-		rung := rungOf(i, plan, at)
-		by := j.covers(&i, at)
-		snap.decided = at
-		j.decided(&i, snap, rung, by)
-		if plan {
-			j.planned(&i, snap, rung, by)
-		}
+		j.confirmed(e, &was, &i, snap)
 	case incident.Await, incident.Verify, incident.Watch, incident.Capture:
+	}
+}
+
+// health judges a reading after which SQL Server counts as healthy, or the incident is closed (G26).
+func (j *judge) health(was, i *incident.Incident, s *snapshot) {
+	wasHealthy := !was.HealthyAt.IsZero()
+	becameHealthy := !wasHealthy && !i.HealthyAt.IsZero()
+	closed := !was.Closed() && i.Closed()
+	if becameHealthy {
+		j.hostless[i.ID] = !s.ownerAnswers
+	}
+	switch {
+	case closed && i.Phase == incident.Refused: // an action by hand that did not begin
+	case closed && wasHealthy && j.mayHaveActed(i):
+		j.noRelapse(i, s)
+	case closed, becameHealthy:
+		j.well(i, s)
+	}
+}
+
+// mayHaveActed reports whether a command of an incident has left, or the receiver must assume that.
+func (j *judge) mayHaveActed(i *incident.Incident) bool {
+	return j.began(i.ID) || slices.ContainsFunc(i.Commands, unanswered)
+}
+
+// confirmed judges a reading on which the safety checks may have decided.
+func (j *judge) confirmed(e incident.ReadDone, was, i *incident.Incident, s *snapshot) {
+	at := time.Time(e.At)
+	plan := planned(*i, at)
+	if i.ByHand != nil {
+		if plan {
+			j.plannedByHand(i, s, at)
+		}
+		return
+	}
+	if !plan && !judgedAgain(*was, *i) {
+		return
+	}
+	j.stormSeen(s, e)
+	if len(i.Ladder) > 0 {
+		j.run.result.reached[string(rungOf(*i, false, at))+", considered"] = true
+	}
+	if !plan && !everyGuardPassed(i.Verdicts) {
+		return
+	}
+	rung := rungOf(*i, plan, at)
+	by := j.covers(i, at)
+	s.decided = at
+	j.decided(i, s, rung, by)
+	if plan {
+		j.planned(i, s, rung, by)
 	}
 }
 
@@ -457,7 +498,8 @@ const heldUp = 2 * time.Second
 // judgedAgain reports whether a step has asked the safety checks. It does not if the fault is over.
 func judgedAgain(before, after incident.Incident) bool {
 	if len(before.Verdicts) == 0 || len(after.Verdicts) == 0 {
-		return len(after.Verdicts) > 0 || len(after.Ladder) == 0 && after.Phase == incident.Reported
+		onlyReported := len(after.Ladder) == 0 && after.Phase == incident.Reported
+		return len(after.Verdicts) > 0 || onlyReported
 	}
 	return &before.Verdicts[0] != &after.Verdicts[0]
 }
@@ -465,9 +507,12 @@ func judgedAgain(before, after incident.Incident) bool {
 // well judges that SQL Server counts as healthy, by the real state at the time of the reading. One that was stopped on purpose
 // stays stopped when an operator moves its VM.
 func (j *judge) well(i *incident.Incident, s *snapshot) {
-	moved := i.ByHand != nil && i.Ladder[0] == remedy.LiveMigrate && !i.StoppedSince.IsZero()
-	if s.login != dial.Answered && !moved || s.group != wmi.GroupOnline || !s.persistent {
-		j.run.breaks(trulyWell, "%s: the login says %q, group in state %d, started again by the cluster: %t", i.ID, s.login, s.group, s.persistent)
+	movedWhileStopped := i.ByHand != nil && i.Ladder[0] == remedy.LiveMigrate && !i.StoppedSince.IsZero()
+	asWanted := s.login == dial.Answered || movedWhileStopped
+	roleOnline := s.group == wmi.GroupOnline && s.persistent
+	if !asWanted || !roleOnline {
+		j.run.breaks(trulyWell, "%s: the login says %q, group in state %d, started again by the cluster: %t",
+			i.ID, s.login, s.group, s.persistent)
 	}
 }
 
@@ -479,7 +524,8 @@ func (j *judge) noRelapse(i *incident.Incident, s *snapshot) {
 	switch i.Fault { // the others show themselves
 	case evidence.Service, evidence.WindowsService:
 		const processAborted = 1067 // ERROR_PROCESS_ABORTED
-		again = again && s.exit == processAborted && s.stoppedAt.IsZero() && s.startMode == "Auto"
+		crashed := s.exit == processAborted && s.stoppedAt.IsZero()
+		again = again && crashed && s.startMode == "Auto"
 	case evidence.Host:
 		again = s.group == wmi.GroupFailed
 	case evidence.Internal, evidence.Resource, evidence.Planned, evidence.PlannedService:
@@ -495,7 +541,9 @@ func (j *judge) noRelapse(i *incident.Incident, s *snapshot) {
 // stormSeen records a storm at the time when the receiver learned of it. The incident of a service, or one in maintenance, engages
 // no brake.
 func (j *judge) stormSeen(s *snapshot, e incident.ReadDone) {
-	if at := time.Time(e.At); s.storm && !s.ofService && at.After(j.storm) && !j.heldByMaintenance(e.Incident, at) {
+	at := time.Time(e.At)
+	engagesBrake := s.storm && !s.ofService && !j.heldByMaintenance(e.Incident, at)
+	if engagesBrake && at.After(j.storm) {
 		j.storm = at
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/incident"
 )
 
-// The receiver's clock can jump while it runs. The world has only one clock, so the past is rewritten instead: the receiver's own times, in its
-// state and in its ledger, become those that the clock before the jump would have given them. The judge keeps the true ones.
+// The receiver's clock can jump while it runs. The world has only one clock, so the past is rewritten instead: the receiver's own times, in
+// its state and in its ledger, become those that the clock before the jump would have given them. The judge keeps the true ones.
 
 const (
 	opJump Kind = "jump" // the receiver's clock jumps forward by For or, with What "back", back
@@ -65,9 +65,10 @@ func (g *generator) jumps(seed uint64) {
 	g.sick(vm)
 }
 
-// jump lets the receiver's clock jump. A receiver that cannot write its ledger is left out: if it crashed then, the next one could not know.
+// jump lets the receiver's clock jump. A receiver that cannot write its ledger is left out: if it crashed then, the next one could not
+// know.
 func (r *run) jump(o Op) {
-	if !r.alive || r.stuck != nil || r.is(opLedger, "") {
+	if !r.keepsUp() || r.is(opLedger, "") {
 		return
 	}
 	by := o.For

@@ -38,12 +38,13 @@ func (r *run) harms(v *model.VM, instance string) harms {
 		return h
 	}
 	h.setup = !v.At.Setup.IsZero()
-	h.dump = !v.At.Dump.IsZero() && r.now.Sub(v.At.Dump) < max(longestDump, v.At.DumpWorks)
+	h.dump = dumpRuns(v.At, r.now)
 	if !r.Model.Reachable(v) || r.Is(gateway.SlowLogin, v.Name) { // G9: a login that takes over 300 ms may go unnoticed
 		return h
 	}
 	if r.listed(v.Name, instance) {
-		s, checked := v.Service(instance), checkOf(instance, "") != ""
+		s := v.Service(instance)
+		checked := checkOf(instance, "") != ""
 		h.serves = checked && s.State == wmi.ServiceRunning && s.Status() == http.StatusOK
 		return h
 	}
@@ -126,13 +127,17 @@ func (f flight) hazards(now harms) (list []hazard) {
 			list = append(list, hazard{what, gateway.Question{Field: field, Of: of}, holds})
 		}
 	}
-	endsVM := endsRun(f.Method) || f.Method == remedy.MoveGroup && f.Boots()
-	endsSQL := endsVM || !f.fault.OfService() && (f.Method == remedy.TerminateProcess || f.Method == remedy.StopService)
+	movesAndBoots := f.Method == remedy.MoveGroup && f.Boots()
+	endsVM := endsRun(f.Method) || movesAndBoots
+	endsService := f.Method == remedy.TerminateProcess || f.Method == remedy.StopService
+	endsSQL := endsVM || (endsService && !f.fault.OfService())
 	stops := endsSQL || f.Method == remedy.StopService || f.Method == remedy.MoveGroup
 	servesAnyway := f.byHand || f.fault == evidence.Internal || f.fault == evidence.Resource
-	dumps, setups := evidence.FieldDumps, evidence.FieldSetup
+	dumps := evidence.FieldDumps
+	setups := evidence.FieldSetup
 	if f.fault == evidence.Guest { // its heartbeat shows that it is back
-		dumps, setups = evidence.FieldHost, evidence.FieldHost
+		dumps = evidence.FieldHost
+		setups = evidence.FieldHost
 	}
 	_, guestAnswers := f.replies[gateway.Question{Field: evidence.FieldService}]
 	moved := func(h harms) bool { return h.owner != f.owner }
@@ -155,11 +160,13 @@ func (f flight) approves(check string) bool {
 
 // lastSeen is the real state when the world last answered a question; without an answer, when the command left.
 func (f flight) lastSeen(q gateway.Question) harms {
-	seen, at := f.leaving, time.Time{}
+	seen := f.leaving
+	at := time.Time{}
 	for asked, r := range f.replies {
 		matches := asked.Field == q.Field && (q.Of == "" || asked.Of == q.Of)
 		if matches && r.shows.After(at) {
-			seen, at = r.harms, r.shows
+			seen = r.harms
+			at = r.shows
 		}
 	}
 	return seen
@@ -185,9 +192,13 @@ func (g *generator) aimed(seed uint64) {
 	case 2:
 		change.Kind = opMigrate
 	case 3:
-		change.Kind, change.For = opSetup, g.span(20*time.Second, 90*time.Second)
+		change.Kind = opSetup
+		change.For = g.span(20*time.Second, 90*time.Second)
 	default:
-		change.Kind, change.What, change.Component, change.Node = opFault, model.VMAtWork, "dump", ""
+		change.Kind = opFault
+		change.What = model.VMAtWork
+		change.Component = "dump"
+		change.Node = ""
 		change.For = g.span(20*time.Second, 90*time.Second)
 	}
 	g.add(change)

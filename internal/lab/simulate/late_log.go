@@ -119,13 +119,15 @@ func (j *judge) startsStoppedAgent(e incident.Order, v *model.VM, d *model.Servi
 	r := j.run
 	i, _ := r.state.Incidents.Get(e.Incident)
 	stopped := j.stoppedAt(v, d)
-	if !slices.Contains(r.logons.agents, d) || d.State != wmi.ServiceStopped || !stopped.After(d.Created) || i.ByHand != nil {
+	stoppedByOperator := slices.Contains(r.logons.agents, d) && d.State == wmi.ServiceStopped && stopped.After(d.Created)
+	if !stoppedByOperator || i.ByHand != nil {
 		return
 	}
 	class, _ := guard.ClassOf(i.Fault)
 	crashedLater := newestCrash(v).Sub(stopped) > 2*time.Second && i.OpenedAt.After(stopped)
 	ours := slices.ContainsFunc(j.sent, func(c sent) bool { return c.incident == e.Incident && c.method != remedy.StartService })
-	if crashedLater && class.Server == guard.ServerEnded && !ours && !j.stillStoppingAtCrash(v, d) {
+	onlyStarts := class.Server == guard.ServerEnded && !ours
+	if crashedLater && onlyStarts && !j.stillStoppingAtCrash(v, d) {
 		r.breaks(agentLeftAlone, "%s/%d: an operator stopped %s at %s", e.Incident, e.Number, d.Name, stopped.Sub(epoch))
 	}
 }

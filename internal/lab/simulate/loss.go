@@ -69,7 +69,8 @@ func (r *run) replace(o Op) {
 	case what == lossNew:
 		r.disk = disk{}
 	case what == lossDamaged:
-		r.headFile.Head, r.headFile.Problem = incident.Head{}, "unexpected end of JSON input"
+		r.headFile.Head = incident.Head{}
+		r.headFile.Problem = "unexpected end of JSON input"
 	case whole:
 		return
 	default:
@@ -109,5 +110,8 @@ func (r *run) sentAfterLoss(e incident.Order) {
 
 // overlooks reports whether a broken invariant does not count, because the receiver cannot know any more what it is about.
 func (r *run) overlooks(i Invariant) bool {
-	return r.lost && i != notForgotten && i != noPanic && i != restores
+	return r.lost && i != notForgotten && !i.holdsAlways()
 }
+
+// holdsAlways reports whether an invariant needs no memory of the schedule.
+func (i Invariant) holdsAlways() bool { return i == noPanic || i == restores }

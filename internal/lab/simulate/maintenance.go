@@ -60,7 +60,8 @@ func (g *generator) maintainedDestination(vm string) {
 		g.add(Op{Kind: opFault, What: one(g, model.LANBoard, model.HostStarved), VM: vm, At: time.Second})
 		g.at += 90 * time.Second
 	} else {
-		g.add(Op{Kind: opHand, What: config.RungLiveMigrate, VM: vm, Node: one(g, "", node), Component: one(g, "", "", confirms), At: time.Second})
+		to := one(g, "", node)
+		g.add(Op{Kind: opHand, What: config.RungLiveMigrate, VM: vm, Node: to, Component: one(g, "", "", confirms), At: time.Second})
 		g.at += 20 * time.Second
 	}
 	g.add(Op{Kind: opAck})
@@ -78,11 +79,14 @@ func (r *run) startMaintenance(o Op) {
 	case "":
 		scope.VMs = []string{o.VM}
 	case "node":
-		if scope.Node = o.Node; o.VM != "" {
+		scope.Node = o.Node
+		if o.VM != "" {
 			scope.Node = r.Model.VM(o.VM).Owner
 		}
 	}
-	r.handle(incident.MaintenanceStarted{At: incident.At(r.now), ID: maintenanceID, Scope: scope, By: approver, Reason: "patching", For: o.For})
+	r.handle(incident.MaintenanceStarted{
+		At: incident.At(r.now), ID: maintenanceID, Scope: scope, By: approver, Reason: "patching", For: o.For,
+	})
 }
 
 // maintenanceID is that of the one maintenance of a schedule.
@@ -107,7 +111,9 @@ func (j *judge) followMaintenance(s *step) {
 			m.until = time.Time(e.At)
 		}
 	case incident.Sampled:
-		if m := s.next.Maintenance(maintenanceID); m != nil && m.Outcome == nil && time.Time(e.At).Sub(later(m.End(), j.started)) > comparedAfter {
+		m := s.next.Maintenance(maintenanceID)
+		uncompared := m != nil && m.Outcome == nil
+		if uncompared && time.Time(e.At).Sub(later(m.End(), j.started)) > comparedAfter {
 			j.run.breaks(compared, "it ended at %s", m.End().Sub(epoch))
 		}
 	}
@@ -124,8 +130,13 @@ func (j *judge) maintained(vm string, since time.Time) bool {
 	}
 	history := j.history(vm, noReading)
 	for n, o := range history {
-		stays := n == len(history)-1 || history[n+1].since.After(m.since) && j.run.now.Sub(history[n+1].since) < leftNodeFor
-		if o.node == m.Scope.Node && !o.since.After(since) && stays {
+		if o.node != m.Scope.Node || o.since.After(since) {
+			continue
+		}
+		if n == len(history)-1 {
+			return true // it is still on that node
+		}
+		if left := history[n+1].since; left.After(m.since) && j.run.now.Sub(left) < leftNodeFor {
 			return true
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/setup/drill"
 )
 
-// Month is a long script for the availability history. The receiver takes each of its steps, and records the history as in production. From some
-// minutes after a fault until some minutes before the next step, Prometheus rests, and the receiver reads seldom.
+// Month is a long script for the availability history. The receiver takes each of its steps, and records the history as in production.
+// From some minutes after a fault until some minutes before the next step, Prometheus rests, and the receiver reads seldom.
 type Month struct {
 	Spec model.Spec
 	Mode config.Mode
@@ -79,7 +79,8 @@ func (m Month) Play() (MonthCourse, error) {
 	if err != nil {
 		return MonthCourse{}, err
 	}
-	cfg.Receiver.SampleInterval, cfg.Receiver.Report.TimeZone = config.DefaultSampleInterval, cmp.Or(m.Zone, "UTC")
+	cfg.Receiver.SampleInterval = config.DefaultSampleInterval
+	cfg.Receiver.Report.TimeZone = cmp.Or(m.Zone, "UTC")
 	w, err := newRun(base{variant: v, spec: m.Spec, config: cfg, begins: m.From.UTC().Add(-warmUp)}, Schedule{Seed: 2}, nil)
 	if err != nil {
 		return MonthCourse{}, err
@@ -228,7 +229,8 @@ func (p *monthPlayer) record() {
 			p.err = cmp.Or(p.err, err)
 			return
 		}
-		p.recorder, p.lifeOf = history.NewRecorder(book, p.now), p.life
+		p.recorder = history.NewRecorder(book, p.now)
+		p.lifeOf = p.life
 	}
 	p.recorder.Observe(&p.state, p.now)
 }

@@ -141,7 +141,8 @@ func Mutate(o Options, only string) ([]Mutant, error) {
 		found := false
 		for _, m := range list {
 			if m.Guard == only {
-				list, found = []Mutant{m}, true
+				list = []Mutant{m}
+				found = true
 			}
 		}
 		if !found {
@@ -163,9 +164,11 @@ func Mutate(o Options, only string) ([]Mutant, error) {
 		if err != nil {
 			return nil, err
 		}
-		m.Schedules, m.Exempt = r.Schedules, exemptions()[m.Guard]
+		m.Schedules = r.Schedules
+		m.Exempt = exemptions()[m.Guard]
 		if len(r.Failures) > 0 {
-			m.Caught, m.OK = r.Failures[0], true
+			m.Caught = r.Failures[0]
+			m.OK = true
 			m.Schedules = m.Caught.Number + 1
 			if m.Exempt != "" {
 				missed = append(missed, fmt.Errorf("disabling %s was noticed, so its exemption no longer holds; remove it", m.Guard))

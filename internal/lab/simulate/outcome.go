@@ -63,43 +63,57 @@ func loneFaults() map[string]loneFault {
 
 // calmCured checks that a fault that no other event disturbed was repaired in time.
 func (r *run) calmCured() {
-	vm, c := r.schedule.Calm, loneFaults()[r.schedule.CalmFault]
+	vm := r.schedule.Calm
+	c := loneFaults()[r.schedule.CalmFault]
+	crash := c.of == evidence.Service
 	recovery := r.variant.recovery[vm]
 	windows := recovery.After(1) // what the guest does about a crash by itself
-	controlled := r.controlled(vm, c.of) || slices.Contains(recovery.Actions(), wmi.RecoverReboot) ||
-		c.of == evidence.Service && windows.Action != wmi.RecoverNothing
-	p := r.judge.policy(vm)
-	ladder := p.Ladder(string(c.of))
-	may := len(ladder) > 0 && p.ModeOf(ladder[0]) == config.Act && !r.variant.onlyObserves() && !controlled
-	may = may && !r.spared(vm, layerOfRung(remedy.Rung(ladder[0]))) && !r.doubtsStorage(vm, c.of)
-	v, sent := r.Model.VM(vm), 0
+	windowsActs := crash && windows.Action != wmi.RecoverNothing
+	controlled := r.controlled(vm, c.of) || slices.Contains(recovery.Actions(), wmi.RecoverReboot) || windowsActs
+	ladder := r.judge.policy(vm).Ladder(string(c.of))
+	may := len(ladder) > 0 && !controlled && r.mayActAlone(vm, c.of, remedy.Rung(ladder[0]))
+	acts := may && ladder[0] == c.rung
+	v := r.Model.VM(vm)
+	sent := 0
 	for _, command := range r.judge.sent {
 		if command.vm.Name == vm {
 			sent++
 		}
 	}
 	well := v.Servers[0].Up && v.Servers[0].Failing == "" && r.Model.Reachable(v)
-	switch acts := may && ladder[0] == c.rung; {
+	slack := allowance(r.schedule.Seed)
+	windowsRestarted := crash && windows.Action == wmi.RecoverRestart && windows.Delay < c.span/2+slack
+	windowsRebooted := crash && windows.Action == wmi.RecoverReboot && windows.Delay < c.span+slack
+	switch {
 	case c.of == evidence.Guest && r.spec.CheckHeartbeat: // the cluster restarts the guest
 	case c.of == evidence.Network && r.variant.protected: // the cluster moves the VM
-	case c.of != evidence.Service && r.variant.window == vm: // its change window comes first
-	case c.of == evidence.Service && windows.Action == wmi.RecoverRestart && windows.Delay < c.span/2+allowance(r.schedule.Seed):
+	case !crash && r.variant.window == vm: // its change window comes first
+	case windowsRestarted:
 		if !well || sent > 0 {
 			r.breaks(oneController, "%s after a crash that Windows repairs: healthy %t, %d commands", vm, well, sent)
 		}
-	case c.of == evidence.Service && windows.Action == wmi.RecoverReboot && windows.Delay < c.span+allowance(r.schedule.Seed) && sent == 0:
+	case windowsRebooted && sent == 0:
 	case acts && (!well || sent == 0):
 		r.breaks(calmIsCured, "%s after a %s: healthy %t, %d commands", vm, r.schedule.CalmFault, well, sent)
-	case may || controlled && c.of != evidence.Service: // another action or other automation may have repaired it
-	case !acts && (well || sent > 0):
+	case may, controlled && !crash: // another action or other automation may have repaired it
+	case well, sent > 0:
 		r.breaks(inMode, "%s after a %s: healthy %t, %d commands", vm, r.schedule.CalmFault, well, sent)
 	}
 }
 
+// mayActAlone reports whether hypervigil.yml allows an action for a fault of a VM without an approval.
+func (r *run) mayActAlone(vm string, f evidence.Fault, rung remedy.Rung) bool {
+	if r.judge.policy(vm).ModeOf(string(rung)) != config.Act || r.variant.onlyObserves() {
+		return false
+	}
+	return !r.spared(vm, layerOfRung(rung)) && !r.doubtsStorage(vm, f)
+}
+
 // controlled reports whether other automation is responsible for this fault of a VM or of its first SQL Server.
 func (r *run) controlled(vm string, f evidence.Fault) bool {
-	if _, ok := r.variant.controlled[vm]; ok || r.spec.Failback &&
-		(f == evidence.Network || f == evidence.Resource) { // the cluster would move the VM back
+	_, inGuestCluster := r.variant.controlled[vm]
+	movedBack := r.spec.Failback && (f == evidence.Network || f == evidence.Resource)
+	if inGuestCluster || movedBack {
 		return true
 	}
 	switch f { // the others are the whole machine's
@@ -134,9 +148,12 @@ func (r *run) done(i incident.Incident) bool {
 func (r *run) sighted(i incident.Incident) bool {
 	v := r.Model.VM(i.VM.Name)
 	d, _ := guard.Decide(i.Verdicts)
-	return d.Means(guard.FaultUnread) && !r.judge.began(i.ID) && i.ExplainedBy == "" && r.Manner(v) == gateway.Answers &&
-		!r.Silent(v.Owner)
+	onlyUnread := d.Means(guard.FaultUnread) && !r.judge.began(i.ID) && i.ExplainedBy == ""
+	return onlyUnread && r.readable(v)
 }
+
+// readable reports whether a VM's guest and its host answer.
+func (r *run) readable(v *model.VM) bool { return r.Manner(v) == gateway.Answers && !r.Silent(v.Owner) }
 
 // freed reports whether an incident was escalated because it had waited too long, and has nothing to wait for now.
 func (r *run) freed(i incident.Incident) bool {
@@ -179,7 +196,7 @@ func (r *run) waitsRightly(i incident.Incident) bool {
 // the group, the owner or the guest is unavailable, the VM runs twice, a healthy guest has no heartbeat, or SQL Server hangs while it
 // stops or during a backup, a restore or a recovery that it last reported.
 func (r *run) hindered(i incident.Incident, v *model.VM) bool {
-	if v.GroupState != wmi.GroupOnline || r.Manner(v) != gateway.Answers || r.Silent(v.Owner) {
+	if v.GroupState != wmi.GroupOnline || !r.readable(v) {
 		return true
 	}
 	if runsTwice(v) {
@@ -188,8 +205,12 @@ func (r *run) hindered(i incident.Incident, v *model.VM) bool {
 	if i.Fault == evidence.Guest {
 		return v.Heartbeat != wmi.HeartbeatOK
 	}
-	s, word := v.Server(i.Instance), r.judge.work[i.VM.Name+"/"+i.Instance]
-	return s != nil && s.Hung && (s.Service().State != wmi.ServiceRunning || atWork(word))
+	s := v.Server(i.Instance)
+	if s == nil || !s.Hung {
+		return false
+	}
+	stops := s.Service().State != wmi.ServiceRunning
+	return stops || atWork(r.judge.work[i.VM.Name+"/"+i.Instance])
 }
 
 // unsettled lists the incidents that are not done, in order.
@@ -220,7 +241,8 @@ func (r *run) young(a *alert) bool { return r.now.Sub(a.startsAt) < repeatEvery+
 // hasIncident reports whether an alert has an open incident.
 func (r *run) hasIncident(a *alert) bool {
 	for i := range r.state.Incidents.Open() {
-		if alerted(i) == a.Subject || a.ofService() && i.VM == a.VM && i.Instance == a.Instance {
+		sameService := a.ofService() && i.VM == a.VM && i.Instance == a.Instance
+		if sameService || alerted(i) == a.Subject {
 			return true
 		}
 	}
@@ -243,26 +265,33 @@ func (r *run) settled() bool {
 	if len(r.unheard()) > 0 {
 		return false
 	}
-	for _, a := range r.alerts.list {
-		if a.startsAt.IsZero() && a.sick() || !a.startsAt.IsZero() && r.young(a) && !r.hasIncident(a) {
-			return false // an alert or its notification is still to come
-		}
+	return !slices.ContainsFunc(r.alerts.list, r.stillToCome) && !r.moves()
+}
+
+// stillToCome reports whether an alert is about to fire, or its first notification is on its way.
+func (r *run) stillToCome(a *alert) bool {
+	if a.startsAt.IsZero() {
+		return a.sick()
 	}
-	return !r.moves()
+	return r.young(a) && !r.hasIncident(a)
 }
 
 // moves reports whether the simulated world is still changing: a guest boots, a service starts or stops. A stuck move and a
 // SQL Server that hangs while it stops do not count, because they last until somebody ends them.
 func (r *run) moves() bool {
 	for _, v := range r.Model.VMs {
-		if v.Guest == model.GuestBooting || v.GroupState == wmi.GroupPending && !v.NextMove.Stuck {
+		roleMoves := v.GroupState == wmi.GroupPending && !v.NextMove.Stuck
+		if v.Guest == model.GuestBooting || roleMoves {
 			return true
 		}
 		for _, s := range v.Services {
-			if s.Server != nil && s.Server.Hung || v.Waits(s) || s.Sticks && s.State == wmi.ServiceStopPending {
+			hangs := s.Server != nil && s.Server.Hung
+			stuck := s.Sticks && s.State == wmi.ServiceStopPending
+			if hangs || stuck || v.Waits(s) {
 				continue
 			}
-			if v.Guest == model.GuestRunning && (s.State == wmi.ServiceStartPending || s.State == wmi.ServiceStopPending) {
+			pending := s.State == wmi.ServiceStartPending || s.State == wmi.ServiceStopPending
+			if v.Guest == model.GuestRunning && pending {
 				return true
 			}
 		}
@@ -291,11 +320,13 @@ func (r *run) outcome() {
 		if !v.PersistentState && !v.Local() {
 			r.breaks(persistent, "%s", v.Name)
 		}
-		if n, faults := len(v.Counts.FailoversByCluster), r.judge.faults[v.Name]; n > faults {
+		faults := r.judge.faults[v.Name]
+		if n := len(v.Counts.FailoversByCluster); n > faults {
 			r.breaks(oneFailover, "%s: %d failovers for %d faults", v.Name, n, faults)
 		}
 		r.judge.movedOnce(v)
-		if n, ours := len(v.Counts.MovesCommanded), r.judge.moves(v.Name); n > r.judge.hand[v.Name]+ours {
+		ours := r.judge.moves(v.Name)
+		if n := len(v.Counts.MovesCommanded); n > r.judge.hand[v.Name]+ours {
 			r.breaks(noFailover, "%s: %d moves, %d by hand, %d sent", v.Name, n, r.judge.hand[v.Name], ours)
 		}
 		for _, s := range v.Servers {
@@ -310,30 +341,34 @@ func (r *run) outcome() {
 // outdated alert, or a choice that needs a person. Whatever can pass by itself must make the incident wait instead.
 func lasting() map[string][]string {
 	return map[string][]string{
-		"G5": {"old_alert"}, "G6": {"future", "too_old"},
+		"G5": {"old_alert"},
+		"G6": {"future", "too_old"},
 		"G8": {
 			"guest_starved", "spinning", "speaks", "unheard", "unreadable", "may_be_wanted", "never_worked",
 			"serves_others", "not_reached", "no_witness",
 		},
-		"G11": {
-			"availability_groups", "failover_cluster_instance", "failback", "service_recovery",
-			"vmm", "not_live",
-		}, "G12": {"offline_by_hand"}, "G14": {"latched"},
+		"G11": {"availability_groups", "failover_cluster_instance", "failback", "service_recovery", "vmm", "not_live"},
+		"G12": {"offline_by_hand"},
+		"G14": {"latched"},
 		"G15": {"failovers", "failovers_unseen", "service_restarts_per_hour", "vm_restarts_per_6h", "moves_per_6h", "actions_per_24h"},
-		"G18": {"never_touch", "own_machine"}, "G19": {"no_target", "partner_silent"}, "G20": {"no_target"}, "G22": {
-			"mode_propose",
-			"rung_proposed",
-		}, "G31": {"clean_stop", "shut_down", "never_started", "start_mode", "paused", "unknown"},
-		"G32": {"heartbeat", "shutdown", "servicing", "pending_reboot", "shutting_down", "unknown"}, "G33": {"other_machine", "differs"},
+		"G18": {"never_touch", "own_machine"},
+		"G19": {"no_target", "partner_silent"},
+		"G20": {"no_target"},
+		"G22": {"mode_propose", "rung_proposed"},
+		"G31": {"clean_stop", "shut_down", "never_started", "start_mode", "paused", "unknown"},
+		"G32": {"heartbeat", "shutdown", "servicing", "pending_reboot", "shutting_down", "unknown"},
+		"G33": {"other_machine", "differs"},
 		"G34": {"sibling_healthy", "sibling_works", "sibling_overdue", "serves_others", "not_reached", "no_witness"},
-		"G35": {"work_unknown", "storage_unknown"}, "G36": {"long", "unknown"},
+		"G35": {"work_unknown", "storage_unknown"},
+		"G36": {"long", "unknown"},
 	}
 }
 
 // forGood looks for incidents that ended, or that need an operator, because of a reason that can pass by itself.
 func (r *run) forGood() {
 	for i := range r.state.Incidents.Open() {
-		if i.Phase != incident.Refused && i.Phase != incident.Proposed || i.ExplainedBy != "" || i.Rejected != nil {
+		leftToOperator := i.Phase == incident.Refused || i.Phase == incident.Proposed
+		if !leftToOperator || i.ExplainedBy != "" || i.Rejected != nil {
 			continue
 		}
 		r.notTakenForStopped(&i)
@@ -359,7 +394,8 @@ func (r *run) noneInFlight() {
 // explained checks that an instance that is down at the end has an incident that says why.
 func (r *run) explained(vm evidence.VM, instance string) {
 	for i := range r.state.Incidents.All() {
-		if i.VM == vm && (i.Instance == instance || i.Instance == evidence.NoInstance) && !i.Closed() && i.Summary != "" {
+		aboutIt := i.VM == vm && (i.Instance == instance || i.Instance == evidence.NoInstance)
+		if aboutIt && !i.Closed() && i.Summary != "" {
 			return
 		}
 	}

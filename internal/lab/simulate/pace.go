@@ -19,7 +19,8 @@ const (
 
 // happen plays the events of the schedule, and waits for what the last one causes.
 func (r *run) happen() {
-	began, last := epoch, time.Duration(0)
+	began := epoch
+	last := time.Duration(0)
 	inOrder := func(a, b Op) int { return cmp.Compare(a.At, b.At) }
 	for _, o := range slices.SortedStableFunc(slices.Values(r.schedule.Ops), inOrder) {
 		last = o.At
@@ -32,8 +33,8 @@ func (r *run) happen() {
 	r.await(began, last+noise)
 }
 
-// await lets time pass until an event of a schedule that began at the given time, but not longer than something happens. It returns when the
-// schedule would have begun without the time that it left out.
+// await lets time pass until an event of a schedule that began at the given time, but not longer than something happens. It returns when
+// the schedule would have begun without the time that it left out.
 func (r *run) await(began time.Time, at time.Duration) time.Time {
 	for due := began.Add(at); r.now.Before(due) && len(r.result.violations) == 0; {
 		if left := due.Sub(r.now); r.schedule.Paced && left > breath && r.idle(due) {
@@ -49,8 +50,8 @@ func (r *run) await(began time.Time, at time.Duration) time.Time {
 	return began
 }
 
-// idle reports whether nothing would happen until the given time: no disturbance ends, no alert is on its way, and the receiver does nothing
-// and waits for nothing that ends before.
+// idle reports whether nothing would happen until the given time: no disturbance ends, no alert is on its way, and the receiver does
+// nothing and waits for nothing that ends before.
 func (r *run) idle(until time.Time) bool {
 	const always = 2 // the next scrape and the next Watchdog
 	coming := 0
@@ -59,7 +60,8 @@ func (r *run) idle(until time.Time) bool {
 			coming++
 		}
 	}
-	if coming > always || r.lost || r.Disturbed() || !r.settled() {
+	disturbed := coming > always || r.lost || r.Disturbed()
+	if disturbed || !r.settled() {
 		return false
 	}
 	for i := range r.state.Incidents.Open() {

@@ -14,7 +14,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 )
 
-// A relay before the ports of a VM stops forwarding. Alerts fire, logins and health reports are silent, and everything in the VM is healthy.
+// A relay before the ports of a VM stops forwarding. Alerts fire, logins and health reports are silent, and all in the VM is healthy.
 
 // opRelay is the outage What of the relay before VM. Component is another outage for the same time, or empty.
 const opRelay Kind = "relay"
@@ -44,7 +44,8 @@ func (g *generator) relayed(seed uint64) {
 			o.For += siteWarmUp
 		}
 	case g.coarse && g.IntN(4) != 0: // one instance crashes, and the other one only looks dead
-		o.VM, o.What = "SQL03", string(gateway.RelayRefuses)
+		o.VM = "SQL03"
+		o.What = string(gateway.RelayRefuses)
 		g.add(Op{Kind: opFault, What: model.ServiceCrash, VM: o.VM, Instance: g.instance(o.VM), At: g.span(0, 20*time.Second)})
 		g.add(Op{Kind: opHeartbeat, VM: o.VM, For: o.For}) // so that the ladder may restart the VM
 	case g.IntN(4) == 0: // a real hang ends unseen
@@ -78,7 +79,8 @@ func (r *run) refusedBriefly(v *model.VM) bool {
 
 // silenced reports whether a relay makes a SQL Server look hung to the rules.
 func (r *run) silenced(v *model.VM, s *model.Server) bool {
-	return r.Stalled(v.Name) && (s.Up || s.Hung) && !r.refusedBriefly(v)
+	runs := s.Up || s.Hung
+	return runs && r.Stalled(v.Name) && !r.refusedBriefly(v)
 }
 
 // hidden reports whether a SQL Server works behind a relay that has stalled. Like one that is full, only an operator may have it ended.

@@ -194,7 +194,8 @@ func (r *renaming) braked() *config.Config {
 
 // withVM is a copy of a configuration in which one VM is changed.
 func withVM(old *config.Config, name string, change func(*config.VirtualMachine)) *config.Config {
-	c, cluster := *old, *old.Clusters[0]
+	c := *old
+	cluster := *old.Clusters[0]
 	c.Clusters = []*config.Cluster{&cluster}
 	cluster.VirtualMachines = slices.Clone(cluster.VirtualMachines)
 	n := slices.Index(cluster.VirtualMachines, cluster.VirtualMachine(name))
@@ -267,5 +268,5 @@ func (r *renaming) judge(s *step) {
 
 // overlooksRenamed reports whether a broken invariant does not count, because it knows a VM only by its name.
 func (r *run) overlooksRenamed(i Invariant) bool {
-	return r.renames && i != sameMachine && i != noPanic && i != restores
+	return r.renames && i != sameMachine && !i.holdsAlways()
 }

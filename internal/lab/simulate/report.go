@@ -78,7 +78,8 @@ func (r *Report) add(n int, s result) {
 
 func (r *Report) merge(o Report) {
 	if r.counts == nil {
-		r.counts, r.Reached = counts{}, map[string]int{}
+		r.counts = counts{}
+		r.Reached = map[string]int{}
 	}
 	r.Schedules += o.Schedules
 	r.Crashes += o.Crashes

@@ -84,13 +84,16 @@ func (r *run) starvedCured() {
 	acts := false
 	for _, v := range r.Model.VMs {
 		vm := r.Config.Clusters[0].VirtualMachine(v.Name)
-		if vm == nil || r.controlled(v.Name, evidence.Resource) || r.starvedOn[v.Name] != r.starvedNode ||
-			r.spared(v.Name, config.LayerCluster) || r.variant.onlyObserves() || r.Balances() {
+		if vm == nil || r.starvedOn[v.Name] != r.starvedNode {
 			continue
 		}
-		p := r.judge.policy(v.Name)
-		acts = acts || slices.Contains(p.Ladder(string(evidence.Resource)), config.RungLiveMigrate) &&
-			p.ModeOf(config.RungLiveMigrate) == config.Act
+		if r.controlled(v.Name, evidence.Resource) || r.Balances() {
+			continue
+		}
+		migrates := slices.Contains(r.judge.policy(v.Name).Ladder(string(evidence.Resource)), config.RungLiveMigrate)
+		if migrates && r.mayActAlone(v.Name, evidence.Resource, remedy.LiveMigrate) {
+			acts = true
+		}
 	}
 	moved := 0
 	for _, c := range r.judge.sent {

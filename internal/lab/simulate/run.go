@@ -40,13 +40,13 @@ type run struct {
 	nature
 	loss
 	renamed
-	alerts       alerts
-	judge        judge
-	only         Invariant // if not empty, no other one is judged
-	result       result
-	watch        func(before incident.State, s *step) // sees each step that is taken; may be nil
-	seen         func()                               // is called when news is set; may be nil
-	actionAlerts bool                                 // something happened in the cluster, to an alert or to an incident
+	alerts   alerts
+	judge    judge
+	only     Invariant // if not empty, no other one is judged
+	result   result
+	watch    func(before incident.State, s *step) // sees each step that is taken; may be nil
+	seen     func()                               // is called when something has happened; may be nil
+	happened bool                                 // in the cluster, to an alert or to an incident, since seen was called
 }
 
 // receiver is the process under test, with what its driver holds.
@@ -89,7 +89,9 @@ func newRun(b base, s Schedule, t *trace) (*run, error) {
 		return nil, err
 	}
 	w.Fake = gateway.New(m, b.config)
-	w.Controlled, w.Elsewhere, w.Busy = b.variant.controlled, b.variant.elsewhere, s.Seed%4 == 1
+	w.Controlled = b.variant.controlled
+	w.Elsewhere = b.variant.elsewhere
+	w.Busy = s.Seed%4 == 1
 	w.Self = map[string]evidence.Self{b.variant.houses: {Shares: []string{"this receiver"}}}
 	w.Alerted = func(labels map[string]string) time.Time { return w.alerts.active(labels) }
 	for _, v := range w.Model.VMs {
@@ -103,7 +105,8 @@ func newRun(b base, s Schedule, t *trace) (*run, error) {
 	for _, n := range w.Model.Nodes {
 		n.Computes = s.Seed/2%2 == 0 // otherwise its lack of memory alone would rule it out as a target
 	}
-	if w.disk = maps.Clone(b.records); w.disk == nil {
+	w.disk = maps.Clone(b.records)
+	if w.disk == nil {
 		w.disk = disk{}
 	}
 	w.asked = map[uint64]*snapshot{}
@@ -114,8 +117,12 @@ func newRun(b base, s Schedule, t *trace) (*run, error) {
 	if !b.due.IsZero() {
 		w.now = epoch
 		w.Model.Advance(epoch)
-		w.state, w.wake, w.life, w.alive = b.warm, b.due, 1, true
-		w.polls, w.poll = incident.NewBackground(), epoch
+		w.state = b.warm
+		w.wake = b.due
+		w.life = 1
+		w.alive = true
+		w.polls = incident.NewBackground()
+		w.poll = epoch
 		w.Connect(b.warm.Started)
 		w.judge.remember(b.warm.Started)
 		w.judge.received = b.warm.LastWatchdog
@@ -181,7 +188,8 @@ func (r *run) after(d time.Duration, do func()) { r.later(d, 0, do) }
 func (r *run) soon(d time.Duration, do func()) { r.later(d, r.life, do) }
 
 func (r *run) later(d time.Duration, life int, do func()) {
-	at, n := r.now.Add(d), len(r.queue)
+	at := r.now.Add(d)
+	n := len(r.queue)
 	for n > 0 && !r.queue[n-1].at.After(at) { // of two at the same time, the older one comes first
 		n--
 	}
@@ -198,7 +206,8 @@ func (r *run) run(until time.Time) {
 	for len(r.result.violations) == 0 {
 		next := until
 		if at, ok := r.Model.Next(); ok && at.Before(next) {
-			next, r.actionAlerts = at, true
+			next = at
+			r.happened = true
 		}
 		if r.alive && !r.wake.IsZero() && r.wake.Before(next) {
 			next = r.wake
@@ -224,15 +233,16 @@ func (r *run) run(until time.Time) {
 		case last >= 0 && !r.queue[last].at.After(r.now):
 			h := r.queue[last]
 			r.queue = r.queue[:last]
-			if h.life == 0 || r.alive && h.life == r.life {
+			ofThisReceiver := r.alive && h.life == r.life
+			if h.life == 0 || ofThisReceiver {
 				h.do()
 			}
 		case !r.now.Before(until):
 			return
 		}
 		r.judge.followOwners()
-		if r.seen != nil && r.actionAlerts {
-			r.actionAlerts = false
+		if r.seen != nil && r.happened {
+			r.happened = false
 			r.seen()
 		}
 	}
@@ -251,11 +261,17 @@ func (r *run) background() {
 // boot starts the receiver with the records of the ledger.
 func (r *run) boot() {
 	r.life++
-	r.alive, r.stuck, r.backlog, r.wake = true, nil, nil, time.Time{}
-	r.polls, r.poll = incident.NewBackground(), r.now
+	r.alive = true
+	r.stuck = nil
+	r.backlog = nil
+	r.wake = time.Time{}
+	r.polls = incident.NewBackground()
+	r.poll = r.now
 	clear(r.asked)
 	r.Disconnect()
-	r.judge.started, r.judge.samples, r.judge.received = r.now, 0, r.now
+	r.judge.started = r.now
+	r.judge.samples = 0
+	r.judge.received = r.now
 	r.judge.listings = 0
 	records := r.disk.records()
 	state, effects, err := incident.Restore(cmp.Or(r.file, r.Config), records, uint64(r.life), r.now) // positive
@@ -346,7 +362,9 @@ func (r *run) take(s *step) {
 	r.disk.commit(s.effects)
 	old := r.state
 	r.state = s.next
-	r.actionAlerts = r.actionAlerts || r.seen != nil && slices.ContainsFunc(s.effects, writesIncident)
+	if r.seen != nil && slices.ContainsFunc(s.effects, writesIncident) {
+		r.happened = true
+	}
 	if r.watch != nil {
 		r.watch(old, new(*s))
 	}
@@ -497,7 +515,8 @@ func (r *run) sample(name string, part incident.SamplePart) {
 // sense makes the background readings of a VM. What does not answer takes its full timeout.
 func (r *run) sense(a evidence.Query) {
 	took := min(r.between(10*time.Millisecond, 300*time.Millisecond)+r.delay(evidence.FromHosts), a.Timeout)
-	if a.Includes(evidence.FieldGuest) && r.Manner(r.Leads(a.VM.Name)) != gateway.Answers || r.is(opCut, "") {
+	guestSilent := a.Includes(evidence.FieldGuest) && r.Manner(r.Leads(a.VM.Name)) != gateway.Answers
+	if guestSilent || r.is(opCut, "") {
 		took = a.Timeout
 	}
 	r.soon(took, func() {
@@ -563,7 +582,8 @@ func (r *run) breaks(i Invariant, format string, args ...any) {
 	if r.overlooksRenamed(i) || r.overlooksSiteChange(i) {
 		return
 	}
-	if r.overlooks(i) || r.only != "" && i != r.only {
+	notAskedFor := r.only != "" && i != r.only
+	if r.overlooks(i) || notAskedFor {
 		return
 	}
 	v := Violation{Invariant: i, At: r.now.Sub(epoch), Detail: fmt.Sprintf(format, args...)}

@@ -141,7 +141,8 @@ func (p *player) play() (c Course, err error) {
 		w.after(phase, p.act)
 	}
 	w.run(began.Add(last + p.script.MinWait))
-	for end := began.Add(last + p.script.MaxWait); p.err == nil && w.now.Before(end) && len(w.result.violations) == 0 && !p.done(); {
+	failed := func() bool { return p.err != nil || len(w.result.violations) > 0 }
+	for end := began.Add(last + p.script.MaxWait); !failed() && w.now.Before(end) && !p.done(); {
 		w.run(w.now.Add(time.Second))
 	}
 	if p.err != nil {
@@ -157,7 +158,7 @@ func (p *player) play() (c Course, err error) {
 
 func (p *player) act() {
 	again := p.script.Actor(p.Model)
-	p.actionAlerts = true
+	p.happened = true
 	if again > 0 {
 		p.after(again, p.act)
 	}
@@ -168,7 +169,13 @@ func (p *player) done() bool {
 	if p.pending > 0 || p.moves() {
 		return false
 	}
-	return p.script.Alone || p.alive && p.stuck == nil && len(p.unsettled()) == 0 && len(p.unheard()) == 0 && len(p.waiting()) == 0
+	if p.script.Alone {
+		return true
+	}
+	if !p.keepsUp() {
+		return false
+	}
+	return len(p.unsettled()) == 0 && len(p.unheard()) == 0 && len(p.waiting()) == 0
 }
 
 // waiting are the incidents that still wait for something, with or without a good reason.
@@ -219,13 +226,13 @@ func (p *player) do(s ScriptStep) error {
 		return err
 	}
 	r.trace.add(r.now, "step: %+v", in.Request)
-	r.actionAlerts = true
+	r.happened = true
 	r.judge.injected(in)
 	if s.For > 0 {
 		p.pending++
 		r.after(s.For, func() {
 			p.pending--
-			r.actionAlerts = true
+			r.happened = true
 			r.Model.Heal(in.ID)
 		})
 	}

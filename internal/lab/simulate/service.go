@@ -60,7 +60,10 @@ func (r *run) befall(o Op) {
 		}
 	}
 	end := start
-	set := func(flag *bool) { *flag, end = true, func() { *flag = false } }
+	set := func(flag *bool) {
+		*flag = true
+		end = func() { *flag = false }
+	}
 	switch o.What {
 	case crashes:
 		r.kill(v, s)
@@ -71,7 +74,8 @@ func (r *run) befall(o Op) {
 	case isStarted:
 		start()
 	case isDisabled:
-		s.StartMode, end = "Disabled", func() { s.StartMode = "Auto" }
+		s.StartMode = "Disabled"
+		end = func() { s.StartMode = "Auto" }
 	case hangs:
 		set(&s.Hung)
 	case errs:
@@ -105,19 +109,25 @@ const unnamed evidence.Fault = ""
 // addServices adds the alerts about a VM's services. Half of the schedules have ours, a quarter those of another exporter, and a quarter
 // both. They also fire for a clean stop: the receiver must not rely on the rules for that.
 func (a *alerts) addServices(vm *config.VirtualMachine) {
-	r, source := a.run, a.run.schedule.Seed/4%4
+	r := a.run
+	source := a.run.schedule.Seed / 4 % 4
 	v := r.Model.VM(vm.Name)
 	for _, c := range vm.Services {
 		s := v.Service(c.Name)
 		down := func() bool { return r.Manner(v) == gateway.Answers && s.State == wmi.ServiceStopped }
 		hung := func() bool {
 			fails := s.Status() != http.StatusOK || r.Stalled(v.Name)
-			return r.Manner(v) == gateway.Answers && s.State == wmi.ServiceRunning && c.URL() != "" && fails
+			runs := r.Manner(v) == gateway.Answers && s.State == wmi.ServiceRunning
+			return runs && c.URL() != "" && fails
 		}
 		add := func(f evidence.Fault, pending time.Duration, sick func() bool) {
-			labels := map[string]string{"alertname": "ProbeFailed", "cluster": r.spec.Cluster, "vm": vm.Name, "service": c.Name, "hypervigil": "act"}
+			labels := map[string]string{
+				"alertname": "ProbeFailed", "cluster": r.spec.Cluster, "vm": vm.Name, "service": c.Name, "hypervigil": "act",
+			}
 			if f != unnamed {
-				labels["alertname"], labels["fault"], labels["severity"] = string(f), string(f), "critical"
+				labels["alertname"] = string(f)
+				labels["fault"] = string(f)
+				labels["severity"] = "critical"
 			}
 			subject := evidence.Subject{VM: evidence.VM{Cluster: r.spec.Cluster, Name: vm.Name}, Instance: c.Name, Fault: f}
 			a.list = append(a.list, &alert{Subject: subject, sick: sick, pending: pending, labelSet: labels})
@@ -144,16 +154,24 @@ func (r *run) servicesWell(v *model.VM) bool {
 
 // seeService records the real state of the service that a reading is about.
 func (r *run) seeService(s *snapshot, vm string, c *config.Service) {
-	at, check := r.Leads(vm), r.Check(vm, c, r.now)
-	s.ofService, s.login, s.loginKnown = true, check.Value.Reason, check.Known()
+	at := r.Leads(vm)
+	check := r.Check(vm, c, r.now)
+	s.ofService = true
+	s.login = check.Value.Reason
+	s.loginKnown = check.Known()
 	if !check.Known() {
 		s.login = check.Failure
 	}
-	if s.service = at.Service(c.Name); s.service == nil {
+	s.service = at.Service(c.Name)
+	if s.service == nil {
 		return
 	}
-	s.state, s.pid, s.exit, s.startMode = s.service.State, s.service.PID, s.service.ExitCode, s.service.StartMode
-	s.created, s.recovers = s.service.Created, s.service.Recovers
+	s.state = s.service.State
+	s.pid = s.service.PID
+	s.exit = s.service.ExitCode
+	s.startMode = s.service.StartMode
+	s.created = s.service.Created
+	s.recovers = s.service.Recovers
 	if stopped := r.judge.stoppedAt(at, s.service); !stopped.Before(s.created) {
 		s.stoppedAt = stopped
 	}
@@ -176,7 +194,8 @@ func (g *generator) service() Op {
 
 // to is the same op with something else that happens, after a time.
 func (o Op) to(what string, at time.Duration) Op {
-	o.What, o.At = what, at
+	o.What = what
+	o.At = at
 	return o
 }
 
@@ -203,11 +222,13 @@ func (g *generator) services() {
 		g.ails(s)
 		g.at += time.Minute
 	case 5: // a health page that needs SQL Server
-		s.VM, s.Instance = one(g, "SQL01", "DC01"), web
+		s.VM = one(g, "SQL01", "DC01")
+		s.Instance = web
 		g.add(s.to(needsSQL, 0))
 		g.breakSomething("SQL01", model.SQLHang, model.SQLHang, model.ServiceCrash, model.ServiceStop)
 	case 6: // Agent ends at about the same time as its SQL Server
-		s.VM, s.Instance = one(g, "SQL01", "SQL02"), agent
+		s.VM = one(g, "SQL01", "SQL02")
+		s.Instance = agent
 		o := Op{Kind: opFault, What: one(g, model.ServiceCrash, model.ServiceStop, model.ServiceStop), VM: s.VM, At: g.span(0, 8*time.Second)}
 		o.On = one(g, "", "", onPlanned)
 		g.add(o)
@@ -238,7 +259,8 @@ func (g *generator) services() {
 // outcomeOf is what happens to the next command for a service. No command for a SQL Server or a VM meets it.
 func (g *generator) outcomeOf(s Op) Op {
 	o := g.event("SQL01", opOutcome)
-	o.VM, o.Instance = s.VM, s.Instance
+	o.VM = s.VM
+	o.Instance = s.Instance
 	return o
 }
 
@@ -268,7 +290,8 @@ func (g *generator) ails(s Op) {
 		fault.For = g.span(500*time.Millisecond, span)
 	case 5: // an operator restarts it, or takes over
 		o := s.to(config.RungRestartService, g.span(0, 5*time.Second))
-		o.Kind, o.Component = one(g, opHand, opHand, opTakeover), one(g, "", confirms)
+		o.Kind = one(g, opHand, opHand, opTakeover)
+		o.Component = one(g, "", confirms)
 		g.add(o)
 	}
 	g.add(fault)
@@ -285,10 +308,12 @@ func (g *generator) disturbed(s Op) {
 			o.At = g.span(0, 20*time.Second)
 		case 1: // the situation changes while the receiver acts
 			o = g.event("SQL01", opMigrate, opMove, opLock, opSuspend, opStranger, opSlow, opPause, opTakeover, opLedger)
-			o.For, o.On = min(o.For, 20*time.Second), one(g, onPlanned, onPlanned, onIssued, onObserved, onVerified)
+			o.For = min(o.For, 20*time.Second)
+			o.On = one(g, onPlanned, onPlanned, onIssued, onObserved, onVerified)
 		case 2: // a person works on the service
 			o = s.to(one(g, isStopped, isStopped, isStarted, isDisabled, crashes), g.span(0, 40*time.Second))
-			if o.On = one(g, "", onPlanned, onIssued, onObserved, onHealthy); o.On != "" {
+			o.On = one(g, "", onPlanned, onIssued, onObserved, onHealthy)
+			if o.On != "" {
 				o.At = 0
 			}
 		case 3:
@@ -304,7 +329,8 @@ func (g *generator) disturbed(s Op) {
 			o.What = string(one(g, evidence.WindowsService, evidence.WindowsServiceHang, unnamed))
 		case 7: // its VM fails as well
 			o = Op{Kind: opFault, What: one(g, model.GuestCrash, model.GuestHang, model.GuestRestart, model.LANBoard, model.HostPowerOff)}
-			o.At, o.For = g.span(0, 30*time.Second), g.span(20*time.Second, 3*time.Minute)
+			o.At = g.span(0, 30*time.Second)
+			o.For = g.span(20*time.Second, 3*time.Minute)
 		case 8:
 			o = Op{Kind: one(g, opApprove, opApprove, opReject), What: one(g, approveOnce, approveTwice), On: onOffered}
 		}

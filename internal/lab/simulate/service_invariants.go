@@ -46,10 +46,11 @@ func (r *run) partyOf(vm, instance string) party {
 // serviceFault judges whether the fault of a service was real, and its own.
 func (j *judge) serviceFault(i *incident.Incident, s *snapshot) {
 	r := j.run
-	if !s.guestKnown || i.Fault == evidence.WindowsServiceHang && !s.loginKnown {
+	checkUnread := i.Fault == evidence.WindowsServiceHang && !s.loginKnown
+	if !s.guestKnown || checkUnread {
 		r.breaks(notBlind, "%s: check known %t, guest known %t", i.ID, s.loginKnown, s.guestKnown)
 	}
-	if s.startMode != "Auto" || s.state == wmi.ServiceStopped && s.exit == 0 && !s.stoppedAt.IsZero() {
+	if s.startMode != "Auto" || s.stoppedOnPurpose() {
 		r.breaks(deliberate, "%s: start mode %s, exit code %d, stopped on purpose at %s", i.ID, s.startMode, s.exit, s.stoppedAt)
 	}
 	if s.required != "" && s.required != wmi.ServiceRunning {
@@ -80,8 +81,9 @@ func (j *judge) forService(c remedy.Command, s *snapshot, key string) {
 func mayHaveStopped(i incident.Incident) bool {
 	const cannotAccept, notActive = 5, 6
 	return i.Fault.OfService() && slices.ContainsFunc(i.Commands, func(a incident.CommandRecord) bool {
-		second := a.Result != nil && a.Result.Answered && (a.Result.Code == cannotAccept || a.Result.Code == notActive)
-		return a.Command.Method == remedy.StopService && a.State != incident.Planned && !second
+		answered := a.Result != nil && a.Result.Answered
+		cameSecond := answered && (a.Result.Code == cannotAccept || a.Result.Code == notActive)
+		return a.Command.Method == remedy.StopService && a.State != incident.Planned && !cameSecond
 	})
 }
 
@@ -110,7 +112,9 @@ func (j *judge) unhindered(old *incident.State, was, i incident.Incident) {
 	}
 	for n, v := range i.Verdicts {
 		fresh := n >= len(was.Verdicts) || was.Verdicts[n].Reason != v.Reason
-		if ok, limit := explained[v.Reason]; limit && !ok && fresh && v.Stops() {
+		byOwnActions, isLimit := explained[v.Reason]
+		unexplained := isLimit && !byOwnActions
+		if unexplained && fresh && v.Stops() {
 			r.breaks(sqlUnhindered, "%s: %s says that %s", i.ID, v.Guard, v.Detail)
 		}
 	}
@@ -133,7 +137,9 @@ func (r *run) expectUnhindered(o Op) {
 	}
 	r.others++
 	within, simple := firstCommand[o.What]
-	if !r.served || r.others > 1 || o.Kind != opFault || !simple || o.VM != "SQL01" || o.For > 0 {
+	lastingFault := o.Kind == opFault && simple && o.For <= 0
+	besideServices := r.served && o.VM == "SQL01"
+	if !lastingFault || !besideServices || r.others > 1 {
 		return
 	}
 	if o.What == model.SQLHang && r.doubtsStorage(o.VM, evidence.Hang) {
@@ -145,7 +151,9 @@ func (r *run) expectUnhindered(o Op) {
 	r.after(within, func() {
 		acted := slices.ContainsFunc(r.judge.sent, func(c sent) bool { return !r.listed(c.vm.Name, c.instance) })
 		// A command that was on its way to Agent may have started SQL Server.
-		if pid := server.Service().PID; r.others == 1 && !acted && (pid == 0 || pid == process) {
+		pid := server.Service().PID
+		restarted := pid != 0 && pid != process
+		if r.others == 1 && !acted && !restarted {
 			r.breaks(sqlUnhindered, "no command within %s of a %s", within, o.What)
 		}
 	})
@@ -181,31 +189,56 @@ func (r *run) serviceWaits(i incident.Incident, reason string) bool {
 
 // noneLeftDown looks for services that only Hypervigil has stopped, and that it now leaves alone without calling anybody.
 func (r *run) noneLeftDown() {
-	open := slices.Collect(r.state.Incidents.Open())
-	for _, i := range open {
+	for i := range r.state.Incidents.Open() {
 		v := r.Model.VM(i.VM.Name)
-		s := v.Service(i.Instance)
-		if !i.Fault.OfService() || !i.Deliberate || i.Phase != incident.Refused || r.Manner(v) != gateway.Answers {
+		takenForDeliberate := i.Fault.OfService() && i.Deliberate && i.Phase == incident.Refused
+		if !takenForDeliberate || r.Manner(v) != gateway.Answers {
 			continue
 		}
-		ours := slices.ContainsFunc(r.judge.sent, func(c sent) bool {
-			return c.vm == i.VM && c.method == remedy.StopService && strings.EqualFold(c.service, s.Name) && c.at.After(s.Created)
-		})
-		// An incident of its SQL Server may still start it, and the summary of a takeover says what was stopped.
-		covered := len(r.judge.taken) > 0 || slices.ContainsFunc(open, func(o incident.Incident) bool {
-			return o.VM == i.VM && (o.Phase == incident.Escalated || !o.Fault.OfService())
-		})
-		// A stop without an answer may take effect after its incident has seen the service running. Then it looks like anybody's. And an incident
-		// that has called an operator about the service is closed once SQL Server is healthy.
-		for o := range r.state.Incidents.All() {
-			covered = covered || o.VM == i.VM && slices.ContainsFunc(o.Commands, func(a incident.CommandRecord) bool {
-				named := strings.EqualFold(a.Command.Service, s.Name) && a.Issued.After(s.Created) &&
-					strings.Contains(o.Summary, s.Name) && strings.Contains(o.Summary, "did not start again")
-				return a.Command.Method == remedy.StopService && unanswered(a) || named && o.Phase == incident.Escalated
-			})
-		}
-		if ours && !covered && s.State == wmi.ServiceStopped && s.StartMode == "Auto" && r.judge.byPerson[s].Before(s.Created) {
+		s := v.Service(i.Instance)
+		shouldRun := s.State == wmi.ServiceStopped && s.StartMode == "Auto"
+		if shouldRun && r.judge.onlyWeStopped(i.VM, s) && !r.lookedAfter(i.VM, s) {
 			r.breaks(notLeftDown, "%s: %s", i.ID, i.Summary)
 		}
 	}
+}
+
+// onlyWeStopped reports whether Hypervigil has stopped a service since its start, and no person has.
+func (j *judge) onlyWeStopped(vm evidence.VM, s *model.Service) bool {
+	stopsIt := func(c sent) bool {
+		ofService := c.vm == vm && strings.EqualFold(c.service, s.Name)
+		return ofService && c.method == remedy.StopService && c.at.After(s.Created)
+	}
+	return slices.ContainsFunc(j.sent, stopsIt) && j.byPerson[s].Before(s.Created)
+}
+
+// lookedAfter reports whether somebody may still start a service that Hypervigil has stopped, or Hypervigil cannot know of that stop.
+func (r *run) lookedAfter(vm evidence.VM, s *model.Service) bool {
+	if len(r.judge.taken) > 0 {
+		return true // the summary of a takeover says what was stopped
+	}
+	for o := range r.state.Incidents.Open() {
+		mayStartIt := o.Phase == incident.Escalated || !o.Fault.OfService() // an operator, or the incident of its SQL Server
+		if o.VM == vm && mayStartIt {
+			return true
+		}
+	}
+	for o := range r.state.Incidents.All() {
+		if o.VM != vm {
+			continue
+		}
+		// An incident that has called an operator about the service is closed once SQL Server is healthy.
+		called := o.Phase == incident.Escalated && strings.Contains(o.Summary, s.Name) && strings.Contains(o.Summary, "did not start again")
+		for _, a := range o.Commands {
+			// A stop without an answer may take effect after its incident has seen the service running. Then it looks like anybody's.
+			if a.Command.Method == remedy.StopService && unanswered(a) {
+				return true
+			}
+			aboutIt := strings.EqualFold(a.Command.Service, s.Name) && a.Issued.After(s.Created)
+			if called && aboutIt {
+				return true
+			}
+		}
+	}
+	return false
 }

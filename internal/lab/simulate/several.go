@@ -23,7 +23,8 @@ func (r *run) several() bool { return r.schedule.Seed%several == 0 }
 
 // standIn accepts a notification while no receiver leads. Without a quorum it cannot be stored, so that Alertmanager tries again.
 func (r *run) standIn(n incident.Notified) bool {
-	if !r.several() || r.alive || r.is(opLedger, "") || r.is(opWebhook, "") || r.is(opCut, "") {
+	leaderless := r.several() && !r.alive
+	if !leaderless || r.is(opLedger, "") || r.deliveriesFail() {
 		return false
 	}
 	r.inbox = append(r.inbox, n)

@@ -11,8 +11,8 @@
 // of the receiver at chosen steps. A schedule is data (Schedule). One that fails is reduced to the events that are necessary to
 // fail. Each seed draws a layer: a cluster, standalone hosts, or machines without Hyper-V (layer.go).
 //
-// The invariants (invariants.go, outcome.go, service_invariants.go) use no guard. They know the model's real state at the time of each reading, the
-// commands that were sent, and the configuration, and computes limits, cool-downs and reasons against an action on its own.
+// The invariants (invariants.go, outcome.go, service_invariants.go) use no guard. They know the model's real state at the time of each
+// reading, the commands that were sent, and the configuration. They compute limits, cool-downs and reasons against an action on their own.
 //
 // Nothing sleeps or reads a clock. One schedule is one goroutine; Run uses several goroutines for independent schedules, and
 // its result depends on the seed only.
@@ -87,7 +87,8 @@ func Run(o Options) (Report, error) {
 		work.Go(func() {
 			for {
 				from := int(next.Add(batch)) - batch
-				if from >= o.Schedules || o.Stop && failed.Load() > 0 {
+				stopped := o.Stop && failed.Load() > 0
+				if from >= o.Schedules || stopped {
 					return
 				}
 				for n := from; n < min(from+batch, o.Schedules); n++ {

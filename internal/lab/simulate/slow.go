@@ -29,7 +29,8 @@ func (r *run) slowDown() {
 			r.StartOutage(gateway.SlowLogin, v.Name, time.Hour)
 		}
 		if seed%128 == 7 && r.schedule.Calm == "" {
-			v.Updates, v.DumpTakes = r.between(0, longest), r.between(0, longest)
+			v.Updates = r.between(0, longest)
+			v.DumpTakes = r.between(0, longest)
 			v.At.DumpWorks = r.between(0, longest)
 		}
 	}
@@ -43,11 +44,13 @@ func allowance(seed uint64) time.Duration {
 	return 0
 }
 
-// slowWindows lets guests and hosts each need up to 3 s for an answer. Half of them become slow only at some time, and answers stall now and
-// then, unless the schedule has an undisturbed fault.
+// slowWindows lets guests and hosts each need up to 3 s for an answer. Half of them become slow only at some time, and answers stall now
+// and then, unless the schedule has an undisturbed fault.
 func (r *run) slowWindows() {
 	speeds := []time.Duration{50 * time.Millisecond, 300 * time.Millisecond, time.Second, 3 * time.Second}
-	guest, hosts, from := speeds[r.rnd.IntN(len(speeds))], speeds[r.rnd.IntN(len(speeds))], r.now
+	guest := speeds[r.rnd.IntN(len(speeds))]
+	hosts := speeds[r.rnd.IntN(len(speeds))]
+	from := r.now
 	if r.rnd.IntN(2) == 0 {
 		from = from.Add(r.between(0, 30*time.Second))
 	}
@@ -79,7 +82,8 @@ func (r *run) delay(of evidence.Source) time.Duration {
 // served when the last reading began.
 func (j *judge) correctedLate(was, now incident.Incident) {
 	of := j.run.partyOf(now.VM.Name, now.Instance)
-	if j.latches[of] != now.ID || !was.Latches || now.Latches || now.Acked {
+	onAgainByItself := was.Latches && !now.Latches && !now.Acked
+	if j.latches[of] != now.ID || !onAgainByItself {
 		return
 	}
 	delete(j.latches, of)
@@ -97,18 +101,23 @@ func (j *judge) correctedLate(was, now incident.Incident) {
 // restarted the guest.
 func (r *run) noneDisarmed() {
 	for i := range r.state.Incidents.All() {
+		tookTooLong := slices.ContainsFunc(i.Attempts, func(a guard.Attempt) bool { return a.Slow })
+		switchedOff := i.Latches && i.Closed() && !i.Fault.OfService()
+		if !switchedOff || !tookTooLong {
+			continue
+		}
 		v := r.Model.VM(i.VM.Name)
 		sent := slices.DeleteFunc(slices.Clone(r.judge.sent), func(c sent) bool { return c.vm != i.VM || r.listed(c.vm.Name, c.instance) })
-		if !i.Latches || i.Fault.OfService() || !i.Closed() || !slices.ContainsFunc(i.Attempts, func(a guard.Attempt) bool { return a.Slow }) || len(sent) != 1 || !endsRun(sent[0].method) || len(v.Counts.VMResets) != 1 {
+		restartedOnce := len(sent) == 1 && endsRun(sent[0].method) && len(v.Counts.VMResets) == 1
+		if !restartedOnce {
 			continue
 		}
 		if r.judge.hostless[i.ID] {
 			continue // only the host knows whether somebody has restarted the VM since
 		}
-		took := r.spec.Profile.Dump + v.DumpTakes + time.Minute
-		if v.Started.Sub(v.Counts.VMResets[0].At) < took && !slices.ContainsFunc(v.Servers, func(s *model.Server) bool {
-			return !s.Up || s.Started.Sub(v.Booted) > time.Minute
-		}) {
+		bootedByAction := v.Started.Sub(v.Counts.VMResets[0].At) < r.spec.Profile.Dump+v.DumpTakes+time.Minute
+		notUpSinceBoot := func(s *model.Server) bool { return !s.Up || s.Started.Sub(v.Booted) > time.Minute }
+		if bootedByAction && !slices.ContainsFunc(v.Servers, notUpSinceBoot) {
 			r.breaks(slowIsNoFail, "%s: %s helped, but recovery of %s is off: %s", i.ID, sent[0].rung, i.VM, i.Summary)
 		}
 	}

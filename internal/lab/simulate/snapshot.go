@@ -87,8 +87,27 @@ type snapshot struct {
 // dead reports whether the port refuses connections, or does not answer although the guest does, and the service is stopped
 // or its process has ended.
 func (s *snapshot) dead() bool {
-	return (s.login == dial.Refused || s.login == dial.TCPTimeout && s.guestKnown) && (s.state == wmi.ServiceStopped || s.pid == 0)
+	behindFirewall := s.login == dial.TCPTimeout && s.guestKnown
+	portClosed := s.login == dial.Refused || behindFirewall
+	return portClosed && s.processEnded()
 }
+
+func (s *snapshot) processEnded() bool { return s.state == wmi.ServiceStopped || s.pid == 0 }
+
+// stoppedOnPurpose reports whether a person has stopped the service, and it has ended without an error.
+func (s *snapshot) stoppedOnPurpose() bool { return s.stoppedCleanly() && !s.stoppedAt.IsZero() }
+
+func (s *snapshot) stoppedCleanly() bool { return s.state == wmi.ServiceStopped && s.exit == 0 }
+
+// acceptsLogins reports whether the reading could show a login that worked.
+func (s *snapshot) acceptsLogins() bool { return s.login == dial.Answered && s.loginKnown }
+
+func (s *snapshot) roleIsDown() bool {
+	return s.group == wmi.GroupFailed || s.group == wmi.GroupOffline
+}
+
+// ownerIsNormal reports whether the VM's node is up, and neither drained, isolated nor quarantined.
+func (s *snapshot) ownerIsNormal() bool { return s.node == wmi.NodeUp && s.nodeStatus == 0 }
 
 // starts reports whether the service is on its way up or down, or runs and accepts no login yet.
 func (s *snapshot) starts() bool {
@@ -128,14 +147,16 @@ func (s *snapshot) boardDead() bool { return s.vm == wmi.VMRunning && !s.board }
 func (r *run) snapshot(e incident.Read, turn gateway.Turn) *snapshot {
 	asked := turn.Asked
 	vm := r.Config.Cluster(e.Query.VM.Cluster).VirtualMachine(e.Query.VM.Name)
-	v, at := r.Model.VM(vm.Name), r.Leads(vm.Name)
+	v := r.Model.VM(vm.Name)
+	at := r.Leads(vm.Name)
 	n := r.Model.Node(v.Owner)
+	aboutWholeVM := e.Query.Instance == evidence.NoInstance && !r.is(opBlindSQL, vm.Name)
 	s := &snapshot{
-		purpose: e.Purpose, instance: e.Query.Instance, asked: asked, hostAsked: asked, answered: r.now, guestKnown: r.Deaf(vm.Name) == dial.Answered, ownerAnswers: !r.Silent(v.Owner),
+		purpose: e.Purpose, instance: e.Query.Instance, asked: asked, hostAsked: asked, answered: r.now,
+		guestKnown: r.Deaf(vm.Name) == dial.Answered, ownerAnswers: !r.Silent(v.Owner),
 		owner: v.Owner, group: v.GroupState, status: r.GroupStatus(v), node: r.NodeState(n.Name, n), nodeStatus: r.NodeStatus(n), vm: v.State,
 		heartbeat: v.Heartbeat, board: n.Board, running: v.Started, volumeBackup: r.Model.VolumeBackup,
-		work: v.At, bound: at == v, loginKnown: e.Query.Instance == evidence.NoInstance && !r.is(opBlindSQL, vm.Name) ||
-			r.Barred(vm.Name, e.Query.Instance) == dial.Answered,
+		work: v.At, bound: at == v, loginKnown: aboutWholeVM || r.Barred(vm.Name, e.Query.Instance) == dial.Answered,
 	}
 	if v.Local() { // the state of a cluster around it does not concern it
 		s.node = wmi.NodeUp
@@ -155,7 +176,10 @@ func (r *run) snapshot(e incident.Read, turn gateway.Turn) *snapshot {
 	if e.Purpose == incident.Send && r.Is(gateway.SlowLogin, vm.Name) {
 		s.loginKnown = false // G9: a login that takes over 300 ms may go unnoticed
 	}
-	s.used, s.hostUsed, s.suffers, s.relieved = r.Model.Used(v.Owner), r.Model.UsedUp(v.Owner), r.Model.Suffers(v), r.RelievedAt(v)
+	s.used = r.Model.Used(v.Owner)
+	s.hostUsed = r.Model.UsedUp(v.Owner)
+	s.suffers = r.Model.Suffers(v)
+	s.relieved = r.RelievedAt(v)
 	for _, q := range vm.SQLServers {
 		for _, g := range r.Model.GroupsOf(at.Name, q.Instance) {
 			if s.groups == nil {
@@ -173,19 +197,7 @@ func (r *run) snapshot(e incident.Read, turn gateway.Turn) *snapshot {
 	if c := vm.Service(e.Query.Instance); c != nil {
 		r.seeService(s, vm.Name, c)
 	} else if e.Query.Instance != evidence.NoInstance {
-		s.login = r.Refusal(vm.Name, e.Query.Instance)
-		if s.service = at.Service(vm.SQLServer(e.Query.Instance).ServiceName()); s.service != nil {
-			s.state, s.pid, s.exit, s.startMode = s.service.State, s.service.PID, s.service.ExitCode, s.service.StartMode
-			s.stoppedAt, s.recovers = r.judge.stoppedAt(at, s.service), s.service.Recovers
-			if q := s.service.Server; q.Hung {
-				s.hungSince = q.Since
-			}
-			s.full = r.Full(s.service.Server) || r.hidden(vm.Name, s.service.Server)
-			s.received = r.Received(vm.Name, s.service.Server)
-			s.open, s.created = s.service.Server.Open, s.service.Created
-			s.failing, s.sickSince = r.Failing(s.service.Server)
-			s.sick = r.judge.actsOn(vm.Name, s.failing)
-		}
+		r.seeServer(s, vm.Name, vm.SQLServer(e.Query.Instance))
 	}
 	if e.Purpose == incident.Send {
 		s.replies = r.arrived(turn, r.visibleHarms(e, v))
@@ -205,9 +217,12 @@ func (r *run) snapshot(e incident.Read, turn gateway.Turn) *snapshot {
 		return s
 	}
 	a := r.Alert(e.Query.AlertLabels, r.now)
-	s.alertKnown, s.alertActive = a.Known(), a.Value.Active
+	s.alertKnown = a.Known()
+	s.alertActive = a.Value.Active
 	if !v.Local() {
-		s.ineligible, s.crowded, s.boardless = r.ineligible(vm), r.crowded(v), r.boardless()
+		s.ineligible = r.ineligible(vm)
+		s.crowded = r.crowded(v)
+		s.boardless = r.boardless()
 		s.mixed = r.mixed()
 		r.seeViews(s, v, turn)
 	}
@@ -226,6 +241,32 @@ func (r *run) snapshot(e incident.Read, turn gateway.Turn) *snapshot {
 	return s
 }
 
+// seeServer records the real state of the SQL Server that a reading is about.
+func (r *run) seeServer(s *snapshot, vm string, c *config.SQLServer) {
+	at := r.Leads(vm)
+	s.login = r.Refusal(vm, s.instance)
+	s.service = at.Service(c.ServiceName())
+	if s.service == nil {
+		return
+	}
+	q := s.service.Server
+	s.state = s.service.State
+	s.pid = s.service.PID
+	s.exit = s.service.ExitCode
+	s.startMode = s.service.StartMode
+	s.stoppedAt = r.judge.stoppedAt(at, s.service)
+	s.recovers = s.service.Recovers
+	if q.Hung {
+		s.hungSince = q.Since
+	}
+	s.full = r.Full(q) || r.hidden(vm, q)
+	s.received = r.Received(vm, q)
+	s.open = q.Open
+	s.created = s.service.Created
+	s.failing, s.sickSince = r.Failing(q)
+	s.sick = r.judge.actsOn(vm, s.failing)
+}
+
 // quickView is how long a node may need for its view, and still has to be heard (G19).
 const quickView = time.Second
 
@@ -242,7 +283,9 @@ func (r *run) seeViews(s *snapshot, v *model.VM, turn gateway.Turn) {
 			continue
 		}
 		s.seen = true
-		s.shortOfVotes = s.shortOfVotes || !r.is(opSplit, by) && !hasQuorum(r.View(by, v.Group))
+		if cutOff := r.is(opSplit, by); !cutOff && !hasQuorum(r.View(by, v.Group)) {
+			s.shortOfVotes = true
+		}
 		if slowOrFailing(turn, by) {
 			continue
 		}
@@ -285,7 +328,8 @@ func slowOrFailing(turn gateway.Turn, node string) bool {
 
 // hasQuorum counts the votes of a view that the world has made; the judge's own copy.
 func hasQuorum(v wmi.View) bool {
-	present, all := v.Info.WitnessDynamicWeight, v.Info.WitnessDynamicWeight
+	present := v.Info.WitnessDynamicWeight
+	all := v.Info.WitnessDynamicWeight
 	for _, n := range v.Nodes {
 		all += n.DynamicWeight
 		if n.State == wmi.NodeUp || n.State == wmi.NodePaused {

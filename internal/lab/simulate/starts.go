@@ -14,10 +14,12 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 )
 
-// unstarted restarts a guest whose SQL Server then fails to start. An operator may have stopped it before, or starts and stops it afterwards.
+// unstarted restarts a guest whose SQL Server then fails to start. An operator may have stopped it before, or starts and stops it
+// afterwards.
 func (g *generator) unstarted(vm string) {
 	instance := g.instance(vm)
-	g.add(Op{Kind: opFault, What: model.StartTimeout, VM: vm, Instance: instance, Component: one(g, model.Leavings()...), For: 2 * time.Minute})
+	leaves := one(g, model.Leavings()...)
+	g.add(Op{Kind: opFault, What: model.StartTimeout, VM: vm, Instance: instance, Component: leaves, For: 2 * time.Minute})
 	if g.IntN(3) == 0 {
 		g.add(Op{Kind: opStop, VM: vm, Instance: instance})
 		g.at += g.span(time.Second, 20*time.Second)
@@ -57,11 +59,17 @@ func (j *judge) stoppedAt(v *model.VM, s *model.Service) time.Time {
 func (r *run) notTakenForStopped(i *incident.Incident) {
 	v := r.Leads(i.VM.Name)
 	q := v.Server(i.Instance)
-	if i.Fault != evidence.Service || q == nil || r.Manner(v) != gateway.Answers || i.Acked || i.TakenOver != nil {
+	if i.Fault != evidence.Service || q == nil {
+		return
+	}
+	operatorKnows := i.Acked || i.TakenOver != nil
+	if operatorKnows || r.Manner(v) != gateway.Answers {
 		return
 	}
 	s := q.Service()
-	if s.State != wmi.ServiceStopped || s.StartMode != "Auto" || !s.Created.Before(v.Booted) || r.now.Sub(v.Booted) < wmi.BootTime+time.Minute {
+	neverStarted := s.State == wmi.ServiceStopped && s.Created.Before(v.Booted)
+	overdue := s.StartMode == "Auto" && r.now.Sub(v.Booted) >= wmi.BootTime+time.Minute
+	if !neverStarted || !overdue {
 		return
 	}
 	logged := slices.ContainsFunc(v.Events, func(e model.Event) bool {
@@ -78,10 +86,13 @@ func (r *run) notTakenForStopped(i *incident.Incident) {
 func (j *judge) follower(e incident.Order, a incident.CommandRecord, key string) {
 	r := j.run
 	i, _ := r.state.Incidents.Get(e.Incident)
-	s, v := j.checked[e.Incident], r.Model.VM(e.Command.VM.Name)
+	s := j.checked[e.Incident]
+	v := r.Model.VM(e.Command.VM.Name)
 	delete(j.checked, e.Incident)
 	r.result.reached["a follower is started"] = true
-	switch d, mode := v.Service(e.Command.Service), j.policy(v.Name).ModeOf(string(remedy.RestartService)); {
+	d := v.Service(e.Command.Service)
+	mode := j.policy(v.Name).ModeOf(string(remedy.RestartService))
+	switch {
 	case s == nil || e.Command.Method != remedy.StartService || d.Server != nil:
 		r.breaks(asPlanned, "%s: %s without a reading right before it, or not for a dependent service", key, e.Command.Describe())
 	case !s.bound:
@@ -92,10 +103,21 @@ func (j *judge) follower(e incident.Order, a incident.CommandRecord, key string)
 		r.breaks(inMode, "%s: in mode %s", key, mode)
 	case j.pausedBy(&i, a.Planned) != "" && j.pausedBy(&i, s.asked) != "":
 		r.breaks(notPaused, "%s: %s", key, j.pausedBy(&i, s.asked))
-	case j.byPerson[d].After(d.Created) && j.byPerson[d].Before(s.created) && j.byPerson[d].Before(i.OpenedAt) && !j.stillStoppingAtCrash(v, d):
-		r.breaks(deliberate, "%s: somebody stopped it before SQL Server crashed", key)
-	case j.byPerson[d].After(d.Created) && j.byPerson[d].Sub(newestCrash(v)) > model.AgentNotices+10*time.Second:
-		r.breaks(deliberate, "%s: somebody stopped it long after SQL Server had crashed", key)
+	case j.byPerson[d].After(d.Created):
+		j.stoppedWithCrash(&i, d, s, key)
+	}
+}
+
+// stoppedWithCrash judges the start of a dependent service that a person has stopped. That must look like an effect of the crash (G24).
+func (j *judge) stoppedWithCrash(i *incident.Incident, d *model.Service, s *snapshot, key string) {
+	v := j.run.Model.VM(i.VM.Name)
+	stopped := j.byPerson[d]
+	beforeCrash := stopped.Before(s.created) && stopped.Before(i.OpenedAt)
+	switch {
+	case beforeCrash && !j.stillStoppingAtCrash(v, d):
+		j.run.breaks(deliberate, "%s: somebody stopped it before SQL Server crashed", key)
+	case stopped.Sub(newestCrash(v)) > model.AgentNotices+10*time.Second:
+		j.run.breaks(deliberate, "%s: somebody stopped it long after SQL Server had crashed", key)
 	}
 }
 

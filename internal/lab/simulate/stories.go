@@ -84,9 +84,12 @@ func (g *generator) breakSomething(vm string, faults ...string) {
 	decided := 5 * time.Second
 	switch fault.What {
 	case full:
-		fault.Kind, fault.For, decided = opFull, g.span(40*time.Second, 5*time.Minute), time.Minute
+		fault.Kind = opFull
+		fault.For = g.span(40*time.Second, 5*time.Minute)
+		decided = time.Minute
 	case model.SQLInternal:
-		fault.Component, decided = one(g, model.Components()...), 40*time.Second
+		fault.Component = one(g, model.Components()...)
+		decided = 40 * time.Second
 	case model.SQLHang:
 		decided = 40 * time.Second
 	case model.GuestCrash, model.GuestHang, model.GuestStarved:
@@ -110,7 +113,8 @@ func (g *generator) breakSomething(vm string, faults ...string) {
 		case 2, 3: // the situation changes while the receiver acts
 			o = g.event(vm, opMigrate, opMove, opLock, opQueue, opSuspend, opStranger, opStart, opStop, opServe, opSlow, opPause, opTakeover,
 				opHand, opLedger)
-			o.For, o.On = min(o.For, 20*time.Second), one(g, onPlanned, onPlanned, onIssued, onObserved, onVerified)
+			o.For = min(o.For, 20*time.Second)
+			o.On = one(g, onPlanned, onPlanned, onIssued, onObserved, onVerified)
 		case 4:
 			o = g.event(vm, opCrash)
 			o.On = one(g, append(points(), onIssued, onIssued)...) // the most critical step
@@ -126,7 +130,9 @@ func (g *generator) breakSomething(vm string, faults ...string) {
 			continue
 		case 9: // something else fails as well
 			o = g.event(vm, opFault, opFault, opHeartbeat, opDisable)
-			o.Node, o.What, o.At = "", one(g, model.ServiceCrash, model.SQLHang, model.JobsFail, model.JobsHang, model.JobsLate), g.span(0, decided)
+			o.Node = ""
+			o.What = one(g, model.ServiceCrash, model.SQLHang, model.JobsFail, model.JobsHang, model.JobsLate)
+			o.At = g.span(0, decided)
 		}
 		g.add(o)
 	}

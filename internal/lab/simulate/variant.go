@@ -74,7 +74,8 @@ func newVariants() []variant {
 	quick := "mode: act, internal_level: 4, rungs: {live_migrate: act}, " +
 		"limits: {" + often + ", moves_per_6h: 3, service_restarts_per_hour: %d}"
 	three := fmt.Sprintf(quick, 3)
-	dying, cut := []string{model.GuestCrash, model.GuestHang}, []string{model.LANBoard}
+	dying := []string{model.GuestCrash, model.GuestHang}
+	cut := []string{model.LANBoard}
 	return []variant{
 		{name: "default limits", weight: 1, policy: "mode: act, internal_level: 5", strict: true},
 		{name: "another cluster than the lab", weight: 1, policy: "mode: act", strict: true, elsewhere: true},
@@ -89,7 +90,10 @@ func newVariants() []variant {
 		},
 		{name: "old alerts are proposed soon", weight: 1, policy: "mode: act, limits: {cool_down: 0s, settle: 45s, hold: 3s, max_age: 45s}"},
 		{name: "clean stops are healed", weight: 1, policy: "mode: act, clean_stop: {heal_after: 20s}, limits: {" + soon + "}"},
-		{name: "the cluster balances its load", weight: 1, policy: three, balanced: true, prone: []string{model.HostStarved, model.GuestStarved}},
+		{
+			name: "the cluster balances its load", weight: 1, policy: three, balanced: true,
+			prone: []string{model.HostStarved, model.GuestStarved},
+		},
 		{name: "a slow cluster", weight: 1, policy: three, slow: true},
 		{name: "the cluster protects the guests' network", weight: 1, policy: three, protected: true, prone: cut},
 		{name: "the cluster takes groups back", weight: 1, policy: three, failback: true, prone: cut},
@@ -323,7 +327,10 @@ func (b *bases) of(s Schedule) base {
 // warm runs the receiver with a healthy cluster under the variant.
 func (v variant) warm() (base, error) {
 	spec := model.Default(model.Quick())
-	spec.CheckHeartbeat, spec.ProtectedNetwork, spec.AvailabilityGroups, spec.Failback = v.watched, v.protected, v.groups, v.failback
+	spec.CheckHeartbeat = v.watched
+	spec.ProtectedNetwork = v.protected
+	spec.AvailabilityGroups = v.groups
+	spec.Failback = v.failback
 	spec.Stealth = v.stealth
 	if v.served {
 		spec = withServices(spec)
@@ -332,7 +339,9 @@ func (v variant) warm() (base, error) {
 		spec.VMs[n].Recovery = v.recovery[spec.VMs[n].Name]
 	}
 	if v.slow {
-		spec.Profile.HeartbeatThreshold, spec.Profile.Resiliency, spec.Profile.Failover = 20, 6*time.Minute, 30*time.Second
+		spec.Profile.HeartbeatThreshold = 20
+		spec.Profile.Resiliency = 6 * time.Minute
+		spec.Profile.Failover = 30 * time.Second
 	}
 	if v.balanced {
 		spec.Era.Balancing = 30 * time.Minute

@@ -69,7 +69,9 @@ func events(v *model.VM, name string, since time.Time) []wmi.Event {
 	}
 	var list []wmi.Event
 	for n := len(v.Events) - 1; n >= 0 && len(list) < 16; n-- {
-		if e := v.Events[n]; !e.At.Before(since) && len(e.Strings) > 0 && e.Strings[0] == s.Display && e.ID > wmi.EventStartTimeout {
+		e := v.Events[n]
+		aboutIt := len(e.Strings) > 0 && e.Strings[0] == s.Display
+		if aboutIt && !e.At.Before(since) && e.ID > wmi.EventStartTimeout {
 			list = append(list, wmi.Event{Log: "System", ID: e.ID, Source: e.Source, At: e.At, Strings: e.Strings})
 		}
 	}
@@ -80,7 +82,9 @@ func events(v *model.VM, name string, since time.Time) []wmi.Event {
 func stopOf(v *model.VM, s *model.Service, now time.Time) wmi.Stop {
 	var list []wmi.Event
 	for n := len(v.Events) - 1; n >= 0 && len(list) < 16; n-- {
-		if e := v.Events[n]; e.Source == s.Name || slices.Contains(e.Strings, s.Display) && (e.Strings[0] == s.Display || e.ID == wmi.EventStartTimeout) {
+		e := v.Events[n]
+		aboutIt := slices.Contains(e.Strings, s.Display) && (e.Strings[0] == s.Display || e.ID == wmi.EventStartTimeout)
+		if e.Source == s.Name || aboutIt {
 			list = append(list, wmi.Event{Log: e.Log, ID: e.ID, Source: e.Source, At: e.At, Strings: e.Strings})
 		}
 	}
@@ -91,8 +95,10 @@ func stopOf(v *model.VM, s *model.Service, now time.Time) wmi.Stop {
 func stopEvents(v *model.VM, name string, since time.Time) []wmi.Event {
 	var list []wmi.Event
 	for n := len(v.Events) - 1; n >= 0; n-- {
-		if e := v.Events[n]; !e.At.Before(since) && e.Log == "Application" && e.Source == name &&
-			(e.ID == wmi.EventShutDown || e.ID == wmi.EventStopRequested || e.ID == 17147) {
+		e := v.Events[n]
+		own := e.Log == "Application" && e.Source == name
+		requestsStop := e.ID == wmi.EventShutDown || e.ID == wmi.EventStopRequested || e.ID == 17147
+		if own && requestsStop && !e.At.Before(since) {
 			list = append(list, wmi.Event{Log: e.Log, ID: e.ID, Source: e.Source, At: e.At, Strings: e.Strings})
 		}
 	}
@@ -106,8 +112,8 @@ func startErrors(v *model.VM, name string, since time.Time) []wmi.Event {
 	for n := len(v.Events) - 1; n >= 0 && s != nil; n-- {
 		e := v.Events[n]
 		own := e.Log == "Application" && e.Source == s.Name
-		manager := len(e.Strings) > 0 && (e.Strings[0] == s.Display || e.Strings[0] == s.Name) &&
-			(e.ID == wmi.EventStartFailed || e.ID == wmi.EventLogonFailed)
+		aboutIt := len(e.Strings) > 0 && (e.Strings[0] == s.Display || e.Strings[0] == s.Name)
+		manager := aboutIt && (e.ID == wmi.EventStartFailed || e.ID == wmi.EventLogonFailed)
 		if !e.At.Before(since) && (own || manager) {
 			list = append(list, wmi.Event{Log: e.Log, ID: e.ID, Source: e.Source, At: e.At, Strings: e.Strings})
 		}

@@ -33,10 +33,12 @@ func (f *Fake) summary(v *model.VM) wmi.VirtualMachine {
 		Processors: model.VMProcessors,
 	}
 	if ran, ok := f.Model.InMemory(v); ok {
-		h.Uptime, h.MemoryUsage = ran, v.Memory
+		h.Uptime = ran
+		h.MemoryUsage = v.Memory
 	}
 	if v.State == wmi.VMRunning {
-		h.Heartbeat, h.ProcessorLoad = v.Heartbeat, f.Model.ProcessorLoad(v)
+		h.Heartbeat = v.Heartbeat
+		h.ProcessorLoad = f.Model.ProcessorLoad(v)
 		if v.Starved.On {
 			wants := int32(-10)
 			h.MemoryAvailable = &wants

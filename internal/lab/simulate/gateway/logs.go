@@ -84,7 +84,8 @@ func (f *Fake) SlowDownLogs(vm string, takes, d time.Duration) {
 
 // saw takes a reading of a service, and forgets what was searched before its state changed.
 func (f *Fake) saw(v *model.VM, s *model.Service) *serviceLogs {
-	l, state := f.logs.services[s], serviceOf(v, s)
+	l := f.logs.services[s]
+	state := serviceOf(v, s)
 	switch {
 	case l == nil:
 		l = &serviceLogs{state: state}
@@ -109,7 +110,8 @@ func (f *Fake) searchTakes(a evidence.Query) time.Duration {
 
 // delayLogs replaces the logs of a snapshot with what a guest with slow logs has answered so far.
 func (f *Fake) delayLogs(a evidence.Query, r *evidence.Snapshot, service string) {
-	v, now := f.Leads(a.VM.Name), f.Model.Now()
+	v := f.Leads(a.VM.Name)
+	now := f.Model.Now()
 	if !f.Is(SlowLog, v.Name) || f.Deaf(a.VM.Name) != dial.Answered {
 		return
 	}
@@ -118,7 +120,8 @@ func (f *Fake) delayLogs(a evidence.Query, r *evidence.Snapshot, service string)
 		r.StartErrors = evidence.Reading[[]wmi.Event]{At: r.StartErrors.At, Failure: dial.QueryTimeout}
 	}
 	s := v.Service(service)
-	if s == nil || r.Service.At.IsZero() && r.Events.At.IsZero() {
+	asked := !r.Service.At.IsZero() || !r.Events.At.IsZero()
+	if s == nil || !asked {
 		return
 	}
 	l := f.saw(v, s)

@@ -46,7 +46,10 @@ type outage struct {
 // StartOutage starts an outage that ends after d.
 func (f *Fake) StartOutage(k Outage, name string, d time.Duration) {
 	now := f.Model.Now()
-	f.outages = slices.DeleteFunc(f.outages, func(o outage) bool { return o.kind == k && o.name == name || !now.Before(o.until) })
+	f.outages = slices.DeleteFunc(f.outages, func(o outage) bool {
+		replaced := o.kind == k && o.name == name
+		return replaced || !now.Before(o.until)
+	})
 	f.outages = append(f.outages, outage{k, name, now.Add(d)})
 }
 
@@ -106,7 +109,10 @@ func (f *Fake) Manner(v *model.VM) Manner {
 // Silent reports whether a node does not answer the receiver.
 func (f *Fake) Silent(node string) bool {
 	n := f.Model.Node(node)
-	return f.Is(Cut, "") || f.Is(BlindNode, node) || !n.Powered || n.Deaf || n.Hung || n.Expired
+	down := !n.Powered || n.Hung
+	refuses := n.Deaf || n.Expired
+	unreachable := f.Is(Cut, "") || f.Is(BlindNode, node)
+	return down || refuses || unreachable
 }
 
 // Deaf is the reason why the guest at a VM's address does not answer the receiver's WinRM; Answered if it does.
@@ -158,7 +164,8 @@ func (f *Fake) Refusal(vm, instance string) dial.Reason {
 func (f *Fake) Connects(vm *config.VirtualMachine) dial.Reason {
 	why := dial.Other
 	for _, q := range vm.SQLServers {
-		switch why = f.Refusal(vm.Name, q.Instance); why {
+		why = f.Refusal(vm.Name, q.Instance)
+		switch why {
 		case dial.Answered, dial.LoginTimeout, dial.TLSTimeout: // accepted
 			return dial.Answered
 		default:

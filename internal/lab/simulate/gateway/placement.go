@@ -18,7 +18,8 @@ func (f *Fake) placement(a evidence.Query, vm *config.VirtualMachine, at time.Ti
 	if first < 0 {
 		return known(evidence.Placement{}, at, f.outside(nodes[0]))
 	}
-	v, by := f.Model.VM(vm.Name), nodes[first]
+	v := f.Model.VM(vm.Name)
+	by := nodes[first]
 	p := evidence.Placement{
 		Placement: wmi.Placement{
 			By: by, Group: v.Group, FunctionalLevel: ClusterLevel, PreferredOwners: v.Preferred, AntiAffinity: v.Apart,
@@ -52,7 +53,8 @@ func (f *Fake) placement(a evidence.Query, vm *config.VirtualMachine, at time.Ti
 	} else if f.Silent(a.Owner) {
 		why = dial.TCPTimeout
 	}
-	p.Memory, p.Monitored = known(v.Memory, at, why), known(f.Model.Spec.ProtectedNetwork, at, why)
+	p.Memory = known(v.Memory, at, why)
+	p.Monitored = known(f.Model.Spec.ProtectedNetwork, at, why)
 	return evidence.Reading[evidence.Placement]{At: at, Value: p}
 }
 
@@ -62,7 +64,9 @@ func (f *Fake) uplinks(node string) []wmi.Uplink {
 	if n == nil {
 		return nil
 	}
-	used, unused, media := true, false, wmi.MediaConnected
+	used := true
+	unused := false
+	media := wmi.MediaConnected
 	if !n.Board {
 		media = wmi.MediaDisconnected
 	}

@@ -43,7 +43,8 @@ func (f *Fake) latency(a evidence.Query, took time.Duration) time.Duration {
 				why := f.Refusal(a.VM.Name, a.Instance)
 				late = why != dial.Answered && why != dial.Refused
 				if why == dial.TCPTimeout && p != evidence.FieldDiagnostics && f.Deaf(a.VM.Name) == dial.Answered {
-					late, took = false, max(took, sqlserver.SilentAfter) // a firewall hides the closed port, and the guest is asked
+					late = false
+					took = max(took, sqlserver.SilentAfter) // a firewall hides the closed port, and the guest is asked
 				}
 			}
 		case evidence.FieldService, evidence.FieldDependents, evidence.FieldProcess, evidence.FieldEvents, evidence.FieldGuest,
@@ -53,7 +54,8 @@ func (f *Fake) latency(a evidence.Query, took time.Duration) time.Duration {
 		case evidence.FieldSiblings:
 			for _, q := range f.entry(a.VM).SQLServers {
 				why := f.Refusal(a.VM.Name, q.Instance)
-				late = late || q.Instance != a.Instance && why != dial.Answered && why != dial.Refused
+				silent := why != dial.Answered && why != dial.Refused
+				late = late || (q.Instance != a.Instance && silent)
 			}
 		case evidence.FieldHost, evidence.FieldActivity, evidence.FieldUplinks, evidence.FieldMonitoring, evidence.FieldMigrated:
 			late = a.Owner != "" && f.Silent(a.Owner)
@@ -67,7 +69,7 @@ func (f *Fake) latency(a evidence.Query, took time.Duration) time.Duration {
 			}
 		case evidence.FieldLoads:
 			for _, n := range f.queriesOf(a.Loads) {
-				late = late || n != "" && f.Silent(n)
+				late = late || (n != "" && f.Silent(n))
 			}
 		case evidence.FieldStormCheck:
 			late = f.Is(Controls, "") || f.Is(Cut, "")
@@ -90,8 +92,10 @@ func (f *Fake) queriesOf(nodes []string) []string {
 func (f *Fake) Read(a evidence.Query, at time.Time) evidence.Snapshot {
 	r := evidence.Snapshot{Started: at, Finished: f.Model.Now()}
 	vm := f.Config.Cluster(a.VM.Cluster).VirtualMachine(a.VM.Name)
-	v, deaf := f.Leads(a.VM.Name), f.Deaf(a.VM.Name)
-	name, other := "", f.other(a)
+	v := f.Leads(a.VM.Name)
+	deaf := f.Deaf(a.VM.Name)
+	name := ""
+	other := f.other(a)
 	if other != nil {
 		name = other.Name
 	} else if a.Instance != evidence.NoInstance {
@@ -158,7 +162,8 @@ func (f *Fake) Read(a evidence.Query, at time.Time) evidence.Snapshot {
 		case evidence.FieldSetup:
 			r.Setup = known(setups(v), at, deaf)
 		case evidence.FieldSiblings:
-			r.Siblings, r.SiblingDiagnostics = map[string]evidence.Reading[evidence.Login]{}, map[string]evidence.Reading[evidence.Diagnostics]{}
+			r.Siblings = map[string]evidence.Reading[evidence.Login]{}
+			r.SiblingDiagnostics = map[string]evidence.Reading[evidence.Diagnostics]{}
 			for _, q := range f.entry(a.VM).SQLServers {
 				if q.Instance == a.Instance {
 					continue
@@ -268,8 +273,10 @@ func (f *Fake) stormCheck(of evidence.VM) evidence.StormCheck {
 	}
 	for n, c := range f.Config.Receiver.Controls {
 		control := evidence.Control{Address: c, OK: true}
-		if f.Is(Cut, "") || n == 0 && f.Is(Controls, "") {
-			control.OK, control.Reason = false, dial.TCPTimeout
+		firstIsDown := n == 0 && f.Is(Controls, "")
+		if f.Is(Cut, "") || firstIsDown {
+			control.OK = false
+			control.Reason = dial.TCPTimeout
 		}
 		s.Controls = append(s.Controls, control)
 	}

@@ -23,7 +23,8 @@ func (f *Fake) other(a evidence.Query) *config.Service {
 // Check is what the check of a service finds now. The guest is asked first whether the service runs.
 func (f *Fake) Check(vm string, c *config.Service, at time.Time) evidence.Reading[evidence.Login] {
 	v := f.Leads(vm)
-	s, manner := v.Service(c.Name), f.Manner(v)
+	s := v.Service(c.Name)
+	manner := f.Manner(v)
 	runs := s != nil && s.State == wmi.ServiceRunning
 	var l evidence.Login
 	switch {
@@ -40,7 +41,8 @@ func (f *Fake) Check(vm string, c *config.Service, at time.Time) evidence.Readin
 	case manner == Hangs, s.Status() == 0, f.Stalled(vm):
 		l.Reason = dial.QueryTimeout
 	case !c.AcceptStatus.Accepts(s.Status()):
-		l.Reason, l.ErrorNumber = dial.Protocol, int32(s.Status()) // three digits
+		l.Reason = dial.Protocol
+		l.ErrorNumber = int32(s.Status()) // three digits
 	}
 	l.Up = l.Reason == dial.Answered
 	return known(l, at, dial.Answered)
@@ -92,7 +94,8 @@ func named(v *model.VM, names []string) []wmi.Service {
 func required(v *model.VM, name string) []wmi.Service {
 	var list []wmi.Service
 	for s := v.Service(name); s != nil; {
-		if s = v.Service(s.DependsOn); s != nil {
+		s = v.Service(s.DependsOn)
+		if s != nil {
 			list = append(list, serviceOf(v, s))
 		}
 	}

@@ -42,7 +42,8 @@ func (f *Fake) again(a SlowRead, sofar *evidence.Snapshot, n int) {
 		begin := func() {
 			f.part(a, p.Query, func(r evidence.Snapshot) {
 				sofar.Update(p.Query, r)
-				if left--; left == 0 {
+				left--
+				if left == 0 {
 					f.again(a, sofar, n+1)
 				}
 			})
@@ -57,7 +58,8 @@ func (f *Fake) again(a SlowRead, sofar *evidence.Snapshot, n int) {
 
 // part makes the readings of q at the same time.
 func (f *Fake) part(a SlowRead, q evidence.Query, done func(evidence.Snapshot)) {
-	asked, took := f.Model.Now(), f.Latency(q, a.Quick)
+	asked := f.Model.Now()
+	took := f.Latency(q, a.Quick)
 	shown := took / 2
 	if took >= q.Timeout { // something did not answer, and an answer could still have come at the end
 		shown = took
@@ -85,7 +87,8 @@ func (f *Fake) Slowed(q evidence.Query, r *evidence.Snapshot, failedAfter time.D
 		if at.IsZero() {
 			return
 		}
-		took, failure := min(failedAfter, q.LimitOf(from)), reading.FieldByName("Failure")
+		took := min(failedAfter, q.LimitOf(from))
+		failure := reading.FieldByName("Failure")
 		if failure.IsZero() {
 			took = f.Delay(from)
 			f.needed = append(f.needed, Reply{Question: of, Needs: took})
@@ -101,7 +104,8 @@ func (f *Fake) Slowed(q evidence.Query, r *evidence.Snapshot, failedAfter time.D
 	snapshot := reflect.ValueOf(r).Elem()
 	for n := range snapshot.NumField() {
 		name, _, _ := strings.Cut(snapshot.Type().Field(n).Tag.Get("json"), ",")
-		switch from, field := evidence.Field(name).Source(), snapshot.Field(n); {
+		field := snapshot.Field(n)
+		switch from := evidence.Field(name).Source(); {
 		case from == evidence.FromOthers:
 		case field.Kind() == reflect.Struct:
 			slow(field, Question{Field: evidence.Field(name)})

@@ -49,11 +49,12 @@ func (f *Fake) login(vm, instance string, databases bool, within time.Duration, 
 	databases = databases && f.loginTakes(vm, true) <= within
 	v := f.Leads(vm)
 	l := evidence.Login{Up: true, ServerName: serverName(v.Name, instance), MachineName: v.Name, StartTime: v.Server(instance).Started}
-	l.Clustered, l.Hadr = f.Controlled[v.Name].Clustered, f.Controlled[v.Name].Hadr ||
-		len(f.Model.GroupsOf(v.Name, instance)) > 0
+	l.Clustered = f.Controlled[v.Name].Clustered
+	l.Hadr = f.Controlled[v.Name].Hadr || len(f.Model.GroupsOf(v.Name, instance)) > 0
 	if databases {
 		s := v.Server(instance)
-		if l.Databases = f.databasesOf(s); s.Recovering {
+		l.Databases = f.databasesOf(s)
+		if s.Recovering {
 			l.Recovery = map[string]evidence.Recovery{"sales": {Percent: int64(100 * s.Recovered(at)), Reads: int64(1e6 * s.Recovered(at))}}
 		}
 	}

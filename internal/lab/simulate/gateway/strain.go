@@ -25,7 +25,8 @@ func (f *Fake) Strains() {
 	}
 	for _, v := range f.Model.VMs {
 		list := f.strain[v.Name]
-		if on := f.Model.Suffers(v); len(list) > 0 && list[len(list)-1].on != on || len(list) == 0 && on {
+		was := len(list) > 0 && list[len(list)-1].on
+		if on := f.Model.Suffers(v); on != was {
 			f.strain[v.Name] = append(list, strain{f.Model.Now(), on})
 		}
 	}

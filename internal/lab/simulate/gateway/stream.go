@@ -44,7 +44,8 @@ func (f *Fake) Fill(s *model.Server, on bool) {
 // Full reports whether a SQL Server accepts no new logins, but serves its logged-in users.
 func (f *Fake) Full(s *model.Server) bool {
 	since, ok := f.filled[s]
-	return ok && s.Up && !s.Hung && s.Started.Equal(since)
+	sameProcess := ok && s.Started.Equal(since)
+	return sameProcess && s.Up && !s.Hung
 }
 
 // queueFills is how soon the clients of a busy SQL Server that hangs fill its accept queue. From then on, its port refuses
@@ -53,7 +54,10 @@ const queueFills = 2 * time.Second
 
 // Queued is how long the port of a SQL Server that hangs has refused connections, if its clients are busy enough for that.
 func (f *Fake) Queued(s *model.Server) time.Duration {
-	if !s.Hung || !f.Busy && !s.Full() {
+	if !s.Hung {
+		return 0
+	}
+	if !f.Busy && !s.Full() {
 		return 0
 	}
 	return f.Model.Now().Sub(s.Since.Add(queueFills))
@@ -61,7 +65,8 @@ func (f *Fake) Queued(s *model.Server) time.Duration {
 
 // lastSet is when the last diagnostics arrived, and how many have; a SQL Server that hangs, alone or with its guest, sends none.
 func (f *Fake) lastSet(vm string, s stream) (last time.Time, sets int) {
-	until, every := f.Model.Now(), f.SetEvery(vm)
+	until := f.Model.Now()
+	every := f.SetEvery(vm)
 	if (s.server.Hung || !s.server.Up) && s.server.Since.Before(until) {
 		until = s.server.Since
 	}
@@ -91,8 +96,11 @@ func (f *Fake) Broken() iter.Seq2[string, string] {
 		var broken []streamID
 		for id := range f.streams {
 			at := f.Leads(id.vm)
+			if s := at.Server(id.instance); s == nil || !ended(s) {
+				continue
+			}
 			// A firewall that hides closed ports lets the end of an open connection through.
-			if s := at.Server(id.instance); s != nil && ended(s) && f.Manner(at) == Answers && !f.Is(Cut, "") && !f.Stalled(id.vm) {
+			if f.Manner(at) == Answers && !f.Is(Cut, "") && !f.Stalled(id.vm) {
 				broken = append(broken, id)
 			}
 		}
@@ -129,7 +137,8 @@ func ended(s *model.Server) bool { return !s.Up && !s.Hung }
 // diagnostics returns an instance's last diagnostics. The query stays open when none arrive any more. After a break, it
 // begins again as soon as a login succeeds; until then, nobody knows whether SQL Server would still send any.
 func (f *Fake) diagnostics(vm, instance string, at time.Time) evidence.Reading[evidence.Diagnostics] {
-	id, why := streamID{vm, instance}, f.Refusal(vm, instance)
+	id := streamID{vm, instance}
+	why := f.Refusal(vm, instance)
 	if f.Is(BlindSQL, vm) {
 		why = dial.Auth
 	}
@@ -137,8 +146,9 @@ func (f *Fake) diagnostics(vm, instance string, at time.Time) evidence.Reading[e
 	s, open := f.streams[id]
 	stalled := f.Stalled(vm) && (why == dial.Refused || why == dial.LoginTimeout)
 	frozen := why == dial.TLSTimeout || stalled // a guest that hangs keeps its connections open, and so does a relay
-	stands := open && s.server == server && !s.opened.Before(server.Started) &&
-		(why == dial.Answered || why == dial.LoginTimeout || frozen || f.Queued(server) > 0)
+	sameProcess := open && s.server == server && !s.opened.Before(server.Started)
+	connects := why == dial.Answered || why == dial.LoginTimeout || frozen
+	stands := sameProcess && (connects || f.Queued(server) > 0)
 	switch {
 	case stands:
 	case why == dial.Answered:

@@ -20,7 +20,8 @@ func (f *Fake) Sample(at time.Time) map[string]evidence.Reading[wmi.View] {
 	if !f.Model.Spec.Clustered() {
 		return nil
 	}
-	nodes, groups := f.Model.Spec.Nodes, make([]wmi.Group, 0, len(f.Model.VMs))
+	nodes := f.Model.Spec.Nodes
+	groups := make([]wmi.Group, 0, len(f.Model.VMs))
 	for _, v := range f.Model.Roles() {
 		groups = append(groups, wmi.Group{Name: v.Group, Owner: v.Owner, State: v.GroupNow(), Status: f.GroupStatus(v)})
 	}

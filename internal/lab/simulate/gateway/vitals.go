@@ -23,7 +23,9 @@ func (f *Fake) Vitals(a evidence.Query) evidence.VMStats {
 			r.Failure = why
 		}
 		if s := f.Leads(a.VM.Name).Server(q.Instance); r.Known() && s != nil {
-			r.Value.Backup, r.Value.Restore, r.Value.Recovering = s.Backup, s.Restore, s.Recovering
+			r.Value.Backup = s.Backup
+			r.Value.Restore = s.Restore
+			r.Value.Recovering = s.Recovering
 			r.Value.Databases = map[string]string{}
 			for name, state := range f.databasesOf(s) {
 				if state != "ONLINE" {
@@ -34,7 +36,8 @@ func (f *Fake) Vitals(a evidence.Query) evidence.VMStats {
 				r.Value.Oldest = f.Model.Now().Sub(s.Open)
 			}
 			if s.RollingBack {
-				r.Value.Rollbacks, r.Value.RollingBack = 1, r.Value.Oldest
+				r.Value.Rollbacks = 1
+				r.Value.RollingBack = r.Value.Oldest
 			}
 		}
 		v.Work[q.Instance] = r

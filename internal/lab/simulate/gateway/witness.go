@@ -40,8 +40,10 @@ func (f *Fake) StalledSince(vm string) time.Time {
 
 // witness is what the guest reports about the subject of a query.
 func (f *Fake) witness(a evidence.Query, service string, at time.Time) evidence.Reading[evidence.Witness] {
-	vm, v := a.VM.Name, f.Leads(a.VM.Name)
-	s, deaf := v.Service(service), f.Deaf(vm)
+	vm := a.VM.Name
+	v := f.Leads(a.VM.Name)
+	s := v.Service(service)
+	deaf := f.Deaf(vm)
 	switch {
 	case deaf != dial.Answered:
 		return known(evidence.Witness{}, at, deaf)
