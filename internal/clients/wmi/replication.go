@@ -69,7 +69,10 @@ func (h *Host) replicationModes(ctx context.Context) (map[string]uint16, error) 
 	return modes, nil
 }
 
-// Values of ReplicationMode and ReplicationState (learn.microsoft.com, "Msvm_ComputerSystem class").
+// ReplicationDisabled is the ReplicationState of a VM that is not replicated.
+const ReplicationDisabled = 0
+
+// Other values of ReplicationMode and ReplicationState (learn.microsoft.com, "Msvm_ComputerSystem class").
 const (
 	modeOriginal    = 1
 	modeTestReplica = 3

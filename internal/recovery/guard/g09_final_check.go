@@ -31,6 +31,7 @@ var finalCheck = Guard{
 		"group_state":               RoleMoves,
 		reasonWorkBegan:             Work | PlanOutdated,
 		reasonPartnerSilent:         PlanOutdated,
+		reasonPartnerUnseen:         PlanOutdated,
 		reasonSiblingWorks:          PlanOutdated,
 		reasonDestinationMaintained: PlanOutdated,
 	},

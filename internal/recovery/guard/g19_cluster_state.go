@@ -34,12 +34,14 @@ func clusterStateGuard() Guard {
 			"replica":           "A replica runs in the place of the VM.",
 			"vm_state":          "The VM does not run.",
 			reasonPartnerSilent: "A host that may run the replica of a VM does not answer.",
+			reasonPartnerUnseen: "Hypervigil cannot see the replica of a VM.",
 		},
 	}
 }
 
 func (in *Input) clusterStateNeeds() []evidence.Field {
 	list := []evidence.Field{evidence.FieldViews, evidence.FieldGuest, evidence.FieldHost}
+	list = addIf(list, in.endsGuest(), evidence.FieldActivity)
 	list = addIf(list, in.mayHideCopy(), evidence.FieldGuestHost)
 	return addIf(list, in.moving(), evidence.FieldPlacement)
 }

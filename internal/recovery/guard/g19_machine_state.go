@@ -14,14 +14,11 @@ import (
 
 // Without a cluster, no quorum keeps a VM from running twice. So G19 and G9 ask every host for its copies of the VM.
 
-// reasonPartnerSilent is G19's reason if a host that may run the VM's replica does not answer.
-const reasonPartnerSilent = "partner_silent"
-
 const hostHelp = "look at Get-VM on each host; Hypervigil continues when exactly one of them runs the VM"
 
 // machineState is G19.
 func machineState(in *Input, snap *evidence.Snapshot) Verdict {
-	check := config.ByLayer[func(*Input, *evidence.Snapshot) Verdict]{Cluster: clusterState, Host: hostState, Windows: guestAnswering}
+	check := config.ByLayer[func(*Input, *evidence.Snapshot) Verdict]{Cluster: clusterAndReplicaState, Host: hostState, Windows: guestAnswering}
 	return check.For(in.RunsOn)(in, snap)
 }
 
@@ -42,9 +39,9 @@ func hostState(in *Input, snap *evidence.Snapshot) Verdict {
 		return v
 	}
 	if in.Rung.Kind() == config.OnService && !placed.Stops() {
-		return mostRestrictive(guestAnswering(in, snap), in.partnersAnswer(snap), placed)
+		return mostRestrictive(guestAnswering(in, snap), in.otherCopiesRest(snap, in.lastOwner()), placed)
 	}
-	return mostRestrictive(in.partnersAnswer(snap), placed)
+	return mostRestrictive(in.otherCopiesRest(snap, in.lastOwner()), placed)
 }
 
 // lastOwner is the host of the VM in the newest sample; empty if there is none.
@@ -115,25 +112,6 @@ func (in *Input) lastAnswers(newest *evidence.Snapshot) evidence.HostLists {
 	return answers
 }
 
-// partnersAnswer needs an approval for the restart of a replicated VM while a host is silent, because the other copy may run there.
-// Every action needs one if a second copy ran on that host. A host that was not asked is silent too.
-func (in *Input) partnersAnswer(snap *evidence.Snapshot) Verdict {
-	text := "the VM ran twice, and may still run on %s, which does not answer"
-	hosts := slices.Clone(in.RanTwiceOn)
-	if in.endsGuest() && snap.Copies.Replicated() {
-		text = "the VM is replicated, and another copy may run on %s, which does not answer"
-		hosts = slices.Clone(in.Hosts)
-	}
-	silent := slices.DeleteFunc(hosts, func(host string) bool { return snap.Copies[host].Known() })
-	if len(silent) == 0 {
-		return pass("no replica can run unnoticed")
-	}
-	if in.ByHand != nil {
-		return in.unlessConfirmed(reasonPartnerSilent, "replica/"+in.Subject.VM.Name, text, joinNames(silent))
-	}
-	return propose(reasonPartnerSilent, text, joinNames(silent)).withHint("make sure that no other copy runs, and approve the action")
-}
-
 // checkHost is G9's placement check for a VM on standalone hosts. stop is false if the VM still runs on the host of the plan alone.
 func (in *Input) checkHost(snap *evidence.Snapshot, cmd remedy.Command, owner string) (v Verdict, stop bool) {
 	running := snap.Copies.Running()
@@ -149,9 +127,10 @@ func (in *Input) checkHost(snap *evidence.Snapshot, cmd remedy.Command, owner st
 	if v := in.guestRunsOn(snap, owner); v.Stops() && goesToGuest(cmd) {
 		return v, true
 	}
-	approved := slices.ContainsFunc(in.Proposed, func(v Verdict) bool { return v.Reason == reasonPartnerSilent })
-	if v := in.partnersAnswer(snap); v.Stops() && !approved {
-		return refuse(reasonPartnerSilent, "%s", v.Detail), true
+	copies := in.otherCopiesRest(snap, owner)
+	approved := slices.ContainsFunc(in.Proposed, func(v Verdict) bool { return v.Reason == copies.Reason })
+	if copies.Stops() && !approved {
+		return refuse(copies.Reason, "%s", copies.Detail), true
 	}
 	return Verdict{}, false
 }

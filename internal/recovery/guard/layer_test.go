@@ -96,6 +96,7 @@ func TestVerdictsWithoutACluster(t *testing.T) {
 	failedOver := each(copyOn("HV2", wmi.VMOff, wmi.ReplicationFailedOver))
 	ranTwice := func(in *guard.Input) { in.RanTwiceOn = in.Hosts }
 	notAsked := func(r *evidence.Snapshot) { delete(r.Copies, "HV2") }
+	unlisted := func(in *guard.Input) { in.Hosts = in.Hosts[:1] }
 	seen := func(d time.Duration) func(*guard.Input) {
 		return latest(func(r *evidence.Snapshot) { r.ProcessSeen = d })
 	}
@@ -125,6 +126,11 @@ func TestVerdictsWithoutACluster(t *testing.T) {
 		"its host is silent":                     {on(host, passing(), latest(silentHost("HV1"))), "G19", "owner_silent"},
 		"a start while the partner is silent":    {on(host, passing(), each(silentHost("HV2"))), "G19", ""},
 		"a reset while the partner is silent":    {on(host, passing(), beforeReset(silentHost("HV2"))), "G19", "partner_silent"},
+		"a reset beside a replica at rest":       {on(host, passing(), beforeReset(func(*evidence.Snapshot) {})), "G19", ""},
+		"the replica's host is not listed":       {on(host, passing(), unlisted, beforeReset(notAsked)), "G19", "partner_unseen"},
+		"a start without the replica's host":     {on(host, passing(), unlisted, each(notAsked)), "G19", ""},
+		"only a namesake is at rest":             {on(host, passing(), beforeReset(copyOn("HV2", wmi.VMOff, ""))), "G19", "partner_unseen"},
+		"the replica is gone at the last moment": {on(host, passing(), unlisted, beforeReset(notAsked)), "G9", "partner_unseen"},
 		"a reset without replication": {
 			on(host, passing(), each(copyOn("HV1", wmi.VMRunning, "")), beforeReset(silentHost("HV2"))), "G19", "",
 		},
@@ -204,6 +210,28 @@ func TestTheGuestNamesItsHostWhileAnotherIsSilent(t *testing.T) {
 			if v.Reason != c.reason {
 				t.Errorf("%s: %+v, want the reason %q", name, v, c.reason)
 			}
+		}
+	}
+}
+
+func TestAReplicatedVMOfAClusterIsRestartedOnlyWithApproval(t *testing.T) {
+	t.Parallel()
+	const replicating = 3
+	for name, c := range map[string]struct {
+		rung   remedy.Rung
+		states []uint16
+		reason string
+	}{
+		"a reset":                {remedy.ResetVM, []uint16{replicating}, "partner_unseen"},
+		"replication is off":     {remedy.ResetVM, []uint16{wmi.ReplicationDisabled}, ""},
+		"there is no replica":    {remedy.ResetVM, nil, ""},
+		"a start of the service": {remedy.RestartService, []uint16{replicating}, ""},
+	} {
+		in := passing()
+		in.Rung = c.rung
+		each(func(r *evidence.Snapshot) { r.Activity = known(wmi.Activity{Replica: c.states}) })(&in)
+		if v := says(t, "G19", in); v.Reason != c.reason || v.Stops() != (v.Outcome == guard.Propose) {
+			t.Errorf("%s: %+v, want the reason %q", name, v, c.reason)
 		}
 	}
 }

@@ -65,8 +65,7 @@ func (f found) withUnreadGuest(problem *Problem) VM {
 const (
 	majorFailure         = 20 // and above: Hyper-V cannot reach the VM's files, or its disk is full
 	criticalReplication  = 3
-	replicationDisabled  = 0 // this and the next two: ReplicationState
-	replicationRecovered = 5
+	replicationRecovered = 5 // this and the next: ReplicationState
 	replicationCommitted = 6
 )
 

@@ -522,7 +522,7 @@ func (f *found) addReports(h host, vm wmi.VirtualMachine, neighbors map[string][
 	})
 	f.replica = hasName(h.copies, f.ID) && !failedOver
 	f.replicated = f.replica || slices.ContainsFunc(h.replications, func(r wmi.Replication) bool {
-		return strings.EqualFold(r.VMID, f.ID) && r.State != replicationDisabled
+		return strings.EqualFold(r.VMID, f.ID) && r.State != wmi.ReplicationDisabled
 	})
 	f.Unreplicated = slices.ContainsFunc(h.replications, func(r wmi.Replication) bool {
 		return strings.EqualFold(r.VMID, f.ID) && r.Health == criticalReplication
