@@ -216,6 +216,43 @@ func TestEnumeratePagesAndKeepsTheConnection(t *testing.T) {
 	}
 }
 
+// TestAPullGetsNoConnectionFromBeforeARestart: a network in memory shows as little of an idle connection as Windows does, and a pull cannot
+// be repeated.
+func TestAPullGetsNoConnectionFromBeforeARestart(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		s := newFakeServer(t, func(_ int, body string) (int, string) {
+			switch {
+			case strings.Contains(body, "<n:Enumerate>"):
+				return 200, fixtureFirst
+			case strings.Contains(body, "<n:Pull>"):
+				return 200, fixtureLast
+			}
+			time.Sleep(time.Second)
+			return 200, fixtureIdentify
+		})
+		c := newClient(t, s.options())
+		var others sync.WaitGroup
+		identify := func() {
+			if _, err := c.Identify(t.Context()); err != nil {
+				t.Error(err)
+			}
+		}
+		for range 3 {
+			others.Go(identify)
+		}
+		others.Wait()
+		s.CloseClientConnections()
+		for _, err := range c.Enumerate(t.Context(), "root/MSCluster", "SELECT Name FROM MSCluster_ResourceGroup") {
+			if err != nil {
+				t.Errorf("Enumerate = %v, want all pages", err)
+			}
+			others.Go(identify) // takes the new connection
+			time.Sleep(time.Millisecond)
+		}
+		others.Wait()
+	})
+}
+
 func TestEnumerateLeftEarlyIsReleased(t *testing.T) {
 	t.Parallel()
 	released := make(chan string, 1)

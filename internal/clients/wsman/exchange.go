@@ -139,6 +139,9 @@ func (c *Client) requestAt(ctx context.Context, e *endpoint, q *question, endpoi
 		if err == nil || ctx.Err() != nil {
 			return m, err
 		}
+		if a.stale {
+			e.pool.dropIdleSince(conn.idleSince)
+		}
 		if !a.mayRepeat() {
 			return m, err
 		}

@@ -177,6 +177,20 @@ func (p *pool) dropUnlessAnswered(since time.Time) {
 	}
 }
 
+// dropIdleSince closes the connections that have been idle since a time or longer, because the server has ended one of that age. It may
+// have restarted, and a request that must not be repeated would fail on the next of them.
+func (p *pool) dropIdleSince(t time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.idle = slices.DeleteFunc(p.idle, func(c *connection) bool {
+		if c.idleSince.After(t) {
+			return false
+		}
+		c.close()
+		return true
+	})
+}
+
 // drop closes all idle connections. The caller holds the lock.
 func (p *pool) drop() {
 	for _, c := range p.idle {
