@@ -109,7 +109,7 @@ func (in *Input) guestAgrees(answers guestAnswers) Verdict {
 		return propose(reasonServesOthers,
 			"%s does not answer Hypervigil, but serves others: its counters in the guest show %d more batches in %s",
 			answers.process, newest.Value.Batches-oldest.Value.Batches, display.Duration(span)).
-			withHint(pathHelp)
+			withHint("fewer batches than usual may mean a partial hang. Otherwise %s", pathHelp)
 	}
 	previous := before[len(before)-1]
 	return in.connectionsArrive(answers, previous, newest)
