@@ -2,7 +2,6 @@ package receiver
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -315,5 +314,5 @@ func stoppedOnPurpose(snapshot *evidence.Snapshot) bool {
 		cause := snapshot.Stop.Value.Cause
 		return cause == wmi.StopDeliberate || cause == wmi.StopPending || evidence.InProgress(snapshot.Stop)
 	}
-	return service.StoppedWithoutError() || strings.EqualFold(service.StartMode, "Disabled")
+	return service.StoppedWithoutError() // it is disabled
 }

@@ -83,6 +83,9 @@ func stateScenarios(timing Timing) []scenario {
 		}
 		return o
 	}
+	clustered := func(is string) own {
+		return own{series("mssql_server_info", append(slices.Clone(sql), "is_clustered", is)...): between(0, fault, 1, math.NaN())}
+	}
 	agent := func(duration time.Duration, mode, engineState string) own {
 		o := own{}
 		for role, to := range map[string]string{"agent": "stopped", "engine": engineState} {
@@ -349,7 +352,11 @@ func stateScenarios(timing Timing) []scenario {
 		story("nor one whose start failed with exit code 0", guest, stopped(0, "auto", "failed"), fault+4*minute),
 		story("nor one of which nothing is known", guest, stopped(0, "auto", "unknown"), fault+4*minute),
 		story("nor one whose log is still being read", guest, stopped(0, "auto", "pending"), fault+4*minute),
-		story("one that nobody starts by itself is no news", guest, stopped(0, "manual", "deliberate"), fault+4*minute),
+		story("nor one with the start mode Manual that may be clustered", guest, stopped(0, "manual", "deliberate"), fault+4*minute),
+		story("nor a clustered one", guest, join(stopped(0, "manual", "deliberate"), clustered("true")), fault+4*minute),
+		story("one with the start mode Manual that is not clustered was", guest,
+			join(stopped(0, "manual", "deliberate"), clustered("false")), fault+4*minute,
+			notice("SQLServerStopped", "warning", fault+minute, fault+3*minute, sql...)),
 
 		story("a component that warns for five minutes", host, health("resource", "warning"), fault+8*minute, warns("resource")),
 		story("storage in error violates no failure condition level, and has an alert", host, health("io_subsystem", "error"), fault+8*minute, warns("io_subsystem")),

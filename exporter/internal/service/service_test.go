@@ -81,7 +81,8 @@ func TestOnlyAnErrorIsACrash(t *testing.T) {
 		{State: wmi.ServiceStopped, ExitCode: 1066, StartMode: "Manual"}:   "crashed",
 		{State: wmi.ServiceStopped}:                                        "stopped",
 		{State: wmi.ServiceStopped, ExitCode: 1077}:                        "stopped",
-		{State: wmi.ServiceStopped, ExitCode: 1067, StartMode: "Disabled"}: "stopped",
+		{State: wmi.ServiceStopped, ExitCode: 1067, StartMode: "Disabled"}: "crashed",
+		{State: wmi.ServiceStopped, StartMode: "Disabled"}:                 "stopped",
 		{State: wmi.ServiceStartPending, ExitCode: 1067}:                   "pending",
 		{State: wmi.ServicePaused}:                                         "paused",
 		{State: wmi.ServiceUnknown}:                                        "other",
@@ -94,8 +95,8 @@ func TestOnlyAnErrorIsACrash(t *testing.T) {
 
 func TestAFailedStartIsACrashWhateverItsExitCode(t *testing.T) {
 	t.Parallel()
-	for _, code := range []uint32{0, 1077} {
-		s := wmi.Service{State: wmi.ServiceStopped, StartMode: "Auto", ExitCode: code}
+	for _, s := range []wmi.Service{{StartMode: "Auto"}, {StartMode: "Auto", ExitCode: 1077}, {StartMode: "Manual"}} {
+		s.State = wmi.ServiceStopped
 		if got := stateOf(s, new(wmi.StopWatch).Cause(t.Context(), s, guest{cause: wmi.StopFailed})); got != "crashed" {
 			t.Errorf("stateOf(%+v) = %s, want crashed", s, got)
 		}

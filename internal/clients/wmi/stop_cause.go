@@ -70,9 +70,11 @@ func (s Service) StoppedWithoutError() bool {
 	return s.State == ServiceStopped && (s.ExitCode == ExitOK || s.ExitCode == ExitNeverStarted)
 }
 
-// Unexplained reports whether only the guest's logs can say why the service is stopped. If its start mode is not Auto, an
-// administrator has chosen that it need not run.
-func (s Service) Unexplained() bool { return s.StoppedWithoutError() && s.StartMode == "Auto" }
+// Disabled reports whether an administrator has forbidden the service to start.
+func (s Service) Disabled() bool { return strings.EqualFold(s.StartMode, "Disabled") }
+
+// Unexplained reports whether only the guest's logs can say why the service is stopped. The start mode Manual explains nothing.
+func (s Service) Unexplained() bool { return s.StoppedWithoutError() && !s.Disabled() }
 
 // Crash reports whether the event says that a service terminated unexpectedly.
 func (e Event) Crash() bool { return e.ID == eventCrash || e.ID == eventCrashRecovery }
@@ -279,15 +281,13 @@ func (w *StopWatch) Why(ctx, searchCtx context.Context, p lookup.Pace, from Stop
 // the stop, it waits for the logs for up to half of the time that ctx has left, and searches them again every half minute.
 func (w *StopWatch) Cause(ctx context.Context, s Service, from StopSource) StopCause {
 	w.Saw(s)
-	disabled := strings.EqualFold(s.StartMode, "Disabled")
-	manual := strings.EqualFold(s.StartMode, "Manual")
 	switch {
 	case s.State != ServiceStopped:
 		return ""
-	case disabled, manual && s.StoppedWithoutError():
-		return StopDeliberate
 	case !s.StoppedWithoutError():
 		return StopFailed
+	case s.Disabled():
+		return StopDeliberate
 	}
 	pace := lookup.Pace{Wait: LogTimeout, Every: 30 * time.Second, Keep: 5 * LogTimeout, Limit: LogTimeout}
 	if end, ok := ctx.Deadline(); ok {

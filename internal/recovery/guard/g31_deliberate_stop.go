@@ -24,13 +24,16 @@ const (
 
 const deliberateID = "G31"
 
+// reasonStartMode is G31's reason for a service that Hypervigil may not start, and that nobody is known to have stopped.
+const reasonStartMode = "start_mode"
+
 func deliberateStopGuard() Guard {
 	return Guard{
 		ID: deliberateID, Name: "deliberate stop", Check: deliberateStop, ForReadiness: deliberateStopForReadiness, ByHand: deliberateStopByHand,
 		Needs:    (*Input).deliberateStopNeeds,
 		Hint:     "start " + subjectInHint + " when the work on it is done",
 		Means:    map[string]Meaning{"paused": WrongPlan}, // the plan would start it, not resume it
-		Problems: map[string]string{"start_mode": "SQL Server or another service does not start automatically, as if it were off on purpose."},
+		Problems: map[string]string{reasonStartMode: "SQL Server or another service does not start automatically, so Hypervigil does not start it."},
 	}
 }
 
@@ -45,7 +48,7 @@ func (in *Input) deliberateStopNeeds() []evidence.Field {
 func (in *Input) hasStopEvents() bool { return in.class().Server == ServerEnded && !in.ofService() }
 
 // deliberateStopForReadiness is G31 while everything is healthy. Nobody has stopped anything, but a service without automatic start would
-// count as stopped on purpose.
+// not be started.
 func deliberateStopForReadiness(in *Input) Verdict {
 	snap, ok := in.last()
 	switch {
@@ -70,10 +73,30 @@ func deliberateStop(in *Input) Verdict {
 	if !ok || !snap.Service.Known() {
 		return hold(reasonUnreadable, in.retrySoon(), "%s may have been stopped on purpose: its state cannot be read", in.Service)
 	}
-	service := snap.Service.Value
-	if v := in.startsAutomatically(service); v.Outcome != Pass {
-		return v
+	state := in.serviceState(snap)
+	mayStart := in.startsAutomatically(snap.Service.Value)
+	if mayStart.Outcome == Pass {
+		return state
 	}
+	// The start mode says whether Hypervigil may start the service, not why it stopped. Evidence of a deliberate stop still counts.
+	mayBeDeliberate := state.Outcome == Hold || state.deliberate()
+	if mayStart.Outcome == Refuse && mayBeDeliberate && !in.clusterMayStop(snap.Service.Value) {
+		return state
+	}
+	return mayStart
+}
+
+// clusterMayStop reports whether a service may be that of a failover cluster instance, which has the start mode Manual. Its cluster stops
+// it as cleanly as an operator does, also when it gives up on it.
+func (in *Input) clusterMayStop(s wmi.Service) bool {
+	base, read := in.Identity.Baseline[in.Subject.Instance]
+	standalone := read && !base.Clustered
+	return s.StartMode == "Manual" && !in.ofService() && !standalone
+}
+
+// serviceState is G31 without the start mode.
+func (in *Input) serviceState(snap *evidence.Snapshot) Verdict {
+	service := snap.Service.Value
 	switch service.State {
 	case wmi.ServicePaused, wmi.ServicePausePending:
 		return refuse("paused", "%s was paused on purpose", service.Name).
@@ -117,6 +140,8 @@ func (in *Input) whyStopped(snap *evidence.Snapshot) Verdict {
 		return pass("%s did not start, because its account could not log on (exit code %d)", service.Name, service.ExitCode)
 	case !service.StoppedWithoutError():
 		return pass("%s failed (exit code %d, service-specific %d)", service.Name, service.ExitCode, service.SpecificCode)
+	case service.Disabled():
+		return in.stoppedOnPurpose("disabled", "was disabled, and is stopped without an error")
 	case evidence.InProgress(log):
 		return hold(reasonUnreadable, in.retrySoon(), "%s may have been stopped on purpose: the guest's event log has not answered yet",
 			in.Service).withHint("wait; Hypervigil checks again")
@@ -261,7 +286,7 @@ func (in *Input) startsAutomatically(s wmi.Service) Verdict {
 		return hold(reasonUnreadable, in.retrySoon(), "%s may be off on purpose: its start mode cannot be read", in.Service).
 			withHint("allow the reader account to read the service (%sguides/accounts.md, Services)", display.Docs)
 	}
-	return refuse("start_mode", "%s is not meant to start automatically (start mode %s)", s.Name, s.StartMode).
+	return refuse(reasonStartMode, "%s is not meant to start automatically (start mode %s)", s.Name, s.StartMode).
 		withHint("to change that, run:").withCommand("%s", in.inGuest("Set-Service -Name "+display.PowerShell(s.Name)+" -StartupType Automatic"))
 }
 
@@ -275,12 +300,14 @@ func LooksStopped(snap *evidence.Snapshot) bool {
 	return snap.Service.Value.StoppedWithoutError() && snap.Stop.Value.Cause != wmi.StopFailed
 }
 
-// FailedWithCode reports whether a service is meant to run, and has an exit code that no deliberate stop leaves.
+// FailedWithCode reports whether a service has an exit code that no deliberate stop leaves.
 func FailedWithCode(s wmi.Service) bool {
-	if s.State != wmi.ServiceStopped || s.StartMode != "Auto" {
-		return false
-	}
-	return !s.StoppedWithoutError() && s.ExitCode != exitProcessAborted
+	return s.State == wmi.ServiceStopped && !s.StoppedWithoutError() && s.ExitCode != exitProcessAborted
+}
+
+// ProcessAborted reports whether the process of a service has died.
+func ProcessAborted(s wmi.Service) bool {
+	return s.State == wmi.ServiceStopped && s.ExitCode == exitProcessAborted
 }
 
 // newestEvent returns the newest of some events, and false if there is none. The log has only whole seconds. Of several events in one
@@ -293,10 +320,12 @@ func newestEvent(events []wmi.Event) (wmi.Event, bool) {
 }
 
 // stoppedOnPurpose refuses to start a service that was stopped on purpose, or may have been. With clean_stop.heal_after in the policy, a
-// SQL Server is started after that time. how continues a sentence that begins with the name of the service.
+// SQL Server that starts automatically is started after that time. how continues a sentence that begins with the name of the service.
 func (in *Input) stoppedOnPurpose(reason, how string) Verdict {
 	healAfter := in.Policy.CleanStop.HealAfter
-	if healAfter <= 0 || in.ofService() {
+	snap, _ := in.last()
+	mayHeal := !in.ofService() && snap.Service.Value.StartMode == "Auto"
+	if healAfter <= 0 || !mayHeal {
 		return refuse(reason, "%s %s", in.Service, how)
 	}
 	since := in.StoppedSince // the incident may be older than this stop
@@ -314,9 +343,14 @@ func (in *Input) stoppedOnPurpose(reason, how string) Verdict {
 func Deliberate(verdicts []Verdict) (is, known bool) {
 	for _, v := range verdicts {
 		if v.Guard == deliberateID {
-			is = slices.Contains([]string{"clean_stop", "start_mode", "paused", "shut_down"}, v.Reason)
-			return is, is || v.Outcome == Pass
+			is = v.deliberate()
+			return is, is || v.Outcome == Pass || v.Reason == reasonStartMode
 		}
 	}
 	return false, false
+}
+
+// deliberate reports whether a verdict of G31 rests on evidence of a stop on purpose.
+func (v Verdict) deliberate() bool {
+	return slices.Contains([]string{"clean_stop", "disabled", "paused", "shut_down"}, v.Reason)
 }

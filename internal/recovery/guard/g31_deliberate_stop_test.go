@@ -222,3 +222,44 @@ func TestACrashWaitsOnlyForALogThatMatters(t *testing.T) {
 		}
 	}
 }
+
+func TestTheStartModeDoesNotSayWhyAServiceStopped(t *testing.T) {
+	t.Parallel()
+	cleanStop := []wmi.Event{{ID: 7036, At: now}}
+	for name, c := range map[string]struct {
+		mode       string
+		state      wmi.ServiceState
+		code       uint32
+		events     []wmi.Event
+		clustered  bool
+		reason     string
+		deliberate bool
+	}{
+		"manual, crashed":                {mode: "Manual", state: wmi.ServiceStopped, code: 1067, reason: "start_mode"},
+		"manual, hung":                   {mode: "Manual", state: wmi.ServiceRunning, reason: "start_mode"},
+		"manual, no evidence":            {mode: "Manual", state: wmi.ServiceStopped, code: 1077, reason: "start_mode"},
+		"manual, stopped cleanly":        {mode: "Manual", state: wmi.ServiceStopped, events: cleanStop, reason: "clean_stop", deliberate: true},
+		"stopped cleanly by its cluster": {mode: "Manual", state: wmi.ServiceStopped, events: cleanStop, clustered: true, reason: "start_mode"},
+		"disabled, crashed":              {mode: "Disabled", state: wmi.ServiceStopped, code: 1067, reason: "start_mode"},
+		"disabled, never started":        {mode: "Disabled", state: wmi.ServiceStopped, code: 1077, reason: "disabled", deliberate: true},
+	} {
+		in := evident(evidence.Service)
+		in.Opened = now.Add(-time.Hour)
+		in.StoppedSince = in.Opened
+		in.Policy.CleanStop.HealAfter = time.Minute // it does not apply without an automatic start
+		in.Identity.Baseline["MSSQLSERVER"] = evidence.Baseline{Clustered: c.clustered}
+		each(func(r *evidence.Snapshot) {
+			r.Service.Value = wmi.Service{Name: in.Service, StartMode: c.mode, State: c.state, ExitCode: c.code}
+			r.Process.Value.ID = 0
+			r.Events = known(c.events)
+		})(&in)
+		if c.state == wmi.ServiceRunning {
+			in.Subject.Fault = evidence.Hang
+		}
+		v := says(t, "G31", in)
+		deliberate, _ := guard.Deliberate([]guard.Verdict{v})
+		if v.Outcome != guard.Refuse || v.Reason != c.reason || deliberate != c.deliberate {
+			t.Errorf("%s: %+v, deliberate: %t; want the refusal %q, deliberate: %t", name, v, deliberate, c.reason, c.deliberate)
+		}
+	}
+}

@@ -73,7 +73,10 @@ func (st *stepper) outdateStop(i *Incident, snap *evidence.Snapshot) {
 	stop := snap.Stop.Value
 	notStarted := stop.Cause == wmi.StopUnknown && i.stoppedBefore(stop.Boot)
 	startFailed := stop.Cause == wmi.StopFailed && !stop.Event.Crash()
-	runWanted := notStarted || startFailed || guard.FailedWithCode(snap.Service.Value)
+	service := snap.Service.Value
+	// G31 is asked again only if it would pass, and it never does for a service that Hypervigil may not start.
+	crashedSince := service.StartMode != "Auto" && i.Service.StoppedWithoutError() && guard.ProcessAborted(service)
+	runWanted := notStarted || startFailed || crashedSince || guard.FailedWithCode(service)
 	if !i.Deliberate || !runWanted {
 		return
 	}

@@ -308,6 +308,15 @@ func (c *checks) guest(ctx context.Context, m machine) {
 	c.otherServices(ctx, m, g)
 }
 
+// leftToCluster reports whether a stopped service may be that of a failover cluster instance, which its cluster starts and stops.
+func leftToCluster(ctx context.Context, g *wmi.Guest, service wmi.Service) bool {
+	if service.StartMode != "Manual" || !service.StoppedWithoutError() {
+		return false
+	}
+	isNode, err := g.ClusterNode(ctx)
+	return isNode || err != nil
+}
+
 // checkSQLService checks the Windows service of one instance: its state, and what Windows does if it fails. It notes what is wrong with
 // the service. It returns an error only if the guest gives no usable answer about the state, so that further questions are useless.
 func (c *checks) checkSQLService(
@@ -317,9 +326,10 @@ func (c *checks) checkSQLService(
 	name := server.ServiceName()
 	service, err := g.Service(ctx, name)
 	stopCause := (&wmi.StopWatch{SQLServer: true}).Cause(ctx, service, g)
-	// The first three cases are a service that does not run. Its recovery actions are checked all the same.
+	// The first four cases are a service that does not run. Its recovery actions are checked all the same.
 	// The other cases are a service that could not be read.
 	switch {
+	case leftToCluster(ctx, g, service): // the login shows whether the instance runs on another node
 	case stopCause == wmi.StopDeliberate:
 		c.found.markStopped(location.Name)
 	case stopCause == wmi.StopPending, stopCause == wmi.StopUnknown:
