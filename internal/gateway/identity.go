@@ -63,7 +63,7 @@ func (g *gateway) VerifyIdentity(ctx context.Context, id evidence.VM) evidence.I
 	// The comparisons read the binding, so it must be complete by now.
 	v.compareIDs()
 	v.compareNames()
-	return identity
+	return identity.WithUnread(v.unread)
 }
 
 // verifier verifies one identity.
@@ -72,13 +72,14 @@ type verifier struct {
 	cluster *clusterClients
 	machine *vmClients
 
-	// mu guards the parts of identity that the methods fill in while they run in parallel, and machineNames.
+	// mu guards the parts of identity that the methods fill in while they run in parallel, and the two maps.
 	mu           sync.Mutex
 	identity     *evidence.Identity
 	machineNames map[string]string // instance to SERVERPROPERTY('MachineName')
+	unread       map[string]string // instance to why it could not be read
 }
 
-// aside returns a verifier whose problems do not count. A found instance that is down must not keep the listed ones from being recovered.
+// aside returns a verifier whose problems do not count, for the found instances. They get no command, so they need no proof.
 func (v *verifier) aside() *verifier {
 	identity := &evidence.Identity{Baseline: map[string]evidence.Baseline{}, Binding: evidence.Binding{ServerNames: map[string]string{}}}
 	return &verifier{gateway: v.gateway, cluster: v.cluster, machine: v.machine, identity: identity, machineNames: map[string]string{}}
@@ -89,6 +90,16 @@ func (v *verifier) noteMissing(format string, args ...any) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.identity.Missing = append(v.identity.Missing, fmt.Sprintf(format, args...))
+}
+
+// noteUnread adds why an instance could not be read.
+func (v *verifier) noteUnread(instance, format string, args ...any) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.unread == nil {
+		v.unread = map[string]string{}
+	}
+	v.unread[instance] = fmt.Sprintf(format, args...)
 }
 
 // noteContradiction adds to Identity.Differs that two sources disagree about the VM.
@@ -157,10 +168,10 @@ func (v *verifier) recordBaseline(ctx, lifetime context.Context, instance, servi
 	attempt := loginWithDatabases(ctx, v.machine.servers[instance], answerTimeout)
 	switch {
 	case !attempt.Known() || !attempt.Value.Up:
-		v.noteMissing("cannot log in to SQL Server %s: %s", instance, cmp.Or(attempt.Detail, string(attempt.Value.Reason), attempt.Why()))
+		v.noteUnread(instance, "cannot log in to SQL Server %s: %s", instance, cmp.Or(attempt.Detail, string(attempt.Value.Reason), attempt.Why()))
 		return
 	case attempt.Value.Databases == nil:
-		v.noteMissing("cannot read the databases of SQL Server %s: %s", instance, attempt.Why())
+		v.noteUnread(instance, "cannot read the databases of SQL Server %s: %s", instance, attempt.Why())
 		return
 	}
 	if reported := instanceOf(attempt.Value.ServerName); !strings.EqualFold(reported, instance) {
@@ -196,15 +207,15 @@ func (v *verifier) addServiceToBaseline(ctx, lifetime context.Context, instance,
 	})
 	switch {
 	case !state.Known():
-		v.noteMissing("cannot read service %s: %s", service, state.Why())
+		v.noteUnread(instance, "cannot read service %s: %s", service, state.Why())
 		return false
 	case state.Value.State != wmi.ServiceRunning:
-		v.noteMissing("service %s is not running (state %q)", service, state.Value.State)
+		v.noteUnread(instance, "service %s is not running (state %q)", service, state.Value.State)
 		return false
 	}
 	related := v.machine.readRelatives(ctx, lifetime, instance, service)
 	if !related.Known() {
-		v.noteMissing("cannot read which services depend on %s: %s", service, related.Why())
+		v.noteUnread(instance, "cannot read which services depend on %s: %s", service, related.Why())
 		return false
 	}
 	dependents := inGuest(ctx, v.machine.reader, func(g *wmi.Guest, ctx context.Context) ([]wmi.Service, error) {
@@ -215,10 +226,10 @@ func (v *verifier) addServiceToBaseline(ctx, lifetime context.Context, instance,
 	})
 	switch {
 	case !dependents.Known():
-		v.noteMissing("cannot read which services depend on %s: %s", service, dependents.Why())
+		v.noteUnread(instance, "cannot read which services depend on %s: %s", service, dependents.Why())
 		return false
 	case !process.Known() || process.Value.ID == 0:
-		v.noteMissing("cannot read process %d of service %s: %s", state.Value.ProcessID, service, process.Why())
+		v.noteUnread(instance, "cannot read process %d of service %s: %s", state.Value.ProcessID, service, process.Why())
 		return false
 	}
 	base.PID = process.Value.ID

@@ -100,6 +100,8 @@ type Identity struct {
 	// Services has each other service of the VM. What cannot be read about one is never Missing, because SQL Server does not need it.
 	Services map[string]ServiceBaseline `json:"services,omitempty"`
 	Missing  []string                   `json:"missing,omitempty"`
+	// Unread says for each listed instance that did not answer why. Baseline then has its last healthy state, if there is one.
+	Unread map[string]string `json:"unread,omitempty"`
 	// Differs lists contradictions: the names and addresses belong to different machines. These always count.
 	Differs []string `json:"differs,omitempty"`
 	// Stranger is another computer than the verified one, if that has answered the newest try; see Following.

@@ -22,6 +22,7 @@ func vmIdentityGuard() Guard {
 		Means: map[string]Meaning{"": WrongPlan}, // the commands could reach another machine
 		Problems: map[string]string{
 			"unproven": "Hypervigil could not verify that all names of a VM mean one machine.",
+			"differs":  "The names in hypervigil.yml do not match the machines one to one.",
 			"other_id": "A VM has another ID than hypervigil.yml gives it.",
 		},
 	}
@@ -41,11 +42,19 @@ func vmIdentity(in *Input) Verdict {
 	if v, renamed := in.renamed(); renamed {
 		return v
 	}
+	if in.Twin != (evidence.VM{}) {
+		return refuse("differs", "hypervigil.yml lists computer %s twice: as %s and as %s",
+			in.Identity.Binding.ComputerName, in.Subject.VM, in.Twin).
+			withHint("remove one of them, and keep its never_touch for the other. Then run:").withCommand("%s reload", display.Program)
+	}
 	if len(in.Identity.Missing) > 0 {
 		return refuse("unproven", "the VM could not be verified: %s", strings.Join(in.Identity.Missing, "; "))
 	}
 	if d := in.Now.Sub(in.Identity.At); d > maxIdentityAge {
 		return refuse("proof_too_old", "the VM was last verified %s ago (limit %s)", display.Duration(d), display.Duration(maxIdentityAge))
+	}
+	if v := in.instanceVerified(); v.Stops() {
+		return v
 	}
 	verified := in.Identity.Binding
 	if in.ListedID != "" && !verified.HasID(in.ListedID) {
@@ -72,6 +81,20 @@ func vmIdentity(in *Input) Verdict {
 	}
 	return pass("%s and computer %s were verified %s ago to be one machine",
 		in.verifiedNames(), verified.ComputerName, display.Duration(in.Now.Sub(in.Identity.At)))
+}
+
+// instanceVerified stops an action for a SQL Server that the proof could not read, unless an earlier proof did so in time.
+func (in *Input) instanceVerified() Verdict {
+	why, unread := in.Identity.Unread[in.Subject.Instance]
+	base, readBefore := in.Identity.Baseline[in.Subject.Instance]
+	switch {
+	case !unread:
+	case !readBefore:
+		return refuse("unproven", "%s could not be verified: %s", in.Subject.What(), why)
+	case in.Now.Sub(base.At) > maxIdentityAge:
+		return refuse("proof_too_old", "%s was not verified in the last %s: %s", in.Subject.What(), display.Duration(maxIdentityAge), why)
+	}
+	return pass("%s is verified", in.Subject.What())
 }
 
 // verifiedNames says where the proof of the machine begins.

@@ -62,6 +62,8 @@ type Input struct {
 	FollowsRenames bool
 
 	Identity evidence.Identity
+	// Twin is another VM of hypervigil.yml that was verified as the same machine; zero if there is none.
+	Twin evidence.VM
 	// VMStats is what the background sampler last read of the VM; Instances are all its instances in the inventory.
 	VMStats   evidence.VMStats
 	Instances []string

@@ -277,11 +277,21 @@ func (r *schedulerRun) startProofIfDue(id evidence.VM, vm *VM, inventoried *conf
 	proven := identity.Complete() && matchesConfig && !r.s.otherCopyRuns(id)
 	renewalFailed := proof.answeredAt.After(identity.At.Add(verifyAgain))
 	if proven && !renewalFailed {
-		return r.startUnlessUrgent(proof, id, verifyAgain, r.s.Started)
+		return r.startUnlessUrgent(proof, id, vm.verifyEvery(), r.s.Started)
 	}
 	// This retry is never put off, because an incident may need the proof.
 	retry := min(max(verifyRetry, 2*proof.lastDuration), longestRetry)
 	return r.startIfDue(proof, retry, r.s.Started)
+}
+
+// verifyEvery is the time between two complete proofs. It is short once an instance accepts logins that the last proof could not read.
+func (vm *VM) verifyEvery() time.Duration {
+	for instance := range vm.Identity.Unread {
+		if vm.Answers[instance].Up.After(vm.Identity.At) {
+			return longestRetry
+		}
+	}
+	return verifyAgain
 }
 
 // urgent lists the clusters in which an incident waits for readings that decide about a command: it is new and has sent none, or is acting.

@@ -164,7 +164,7 @@ func (st *stepper) identityVerified(e IdentityVerified) {
 	vm.Identity.Binding.Partners = vm.newPartners(before.Binding)
 	vm.Identity.Binding = vm.Identity.Binding.After(before.Binding)
 	vm.Identity.Baseline = keepGroups(before.Baseline, e.Identity.Baseline)
-	vm.Identity.Baseline = st.s.keepFound(before, vm.Identity)
+	vm.Identity = vm.Identity.Keeping(before, st.s.mayBeUnread(before, vm.Identity))
 	vm.Identity.Services = keepServices(before.Services, e.Identity.Services)
 	vm.remember(before.Binding, st.now)
 	if !e.Identity.Complete() {
@@ -213,22 +213,18 @@ func keepGroups(before, newest map[string]evidence.Baseline) map[string]evidence
 	return kept
 }
 
-// keepFound returns the newest baselines, and the old one of each found instance that did not answer. A proof is complete without such
-// an instance, but G11 needs to know of every instance in the VM whether it belongs to a cluster.
-func (s *State) keepFound(before, newest evidence.Identity) map[string]evidence.Baseline {
+// mayBeUnread lists the instances whose last healthy state a new proof keeps if they do not answer: the found ones, and the listed ones if
+// the old proof had no contradiction. G11 needs to know of every instance in the VM whether it belongs to a cluster.
+func (s *State) mayBeUnread(before, newest evidence.Identity) (instances []string) {
 	vm, listed := s.inventory(newest.VM)
-	if !listed || before.Binding.VMID != newest.Binding.VMID {
-		return newest.Baseline
+	if !listed {
+		return nil
 	}
-	kept := map[string]evidence.Baseline{}
 	for _, server := range vm.SQLServers {
-		if base, read := before.Baseline[server.Instance]; read && server.Found {
-			kept[server.Instance] = base
+		_, unread := newest.Unread[server.Instance]
+		if server.Found || (unread && before.Complete()) {
+			instances = append(instances, server.Instance)
 		}
 	}
-	if len(kept) == 0 {
-		return newest.Baseline
-	}
-	maps.Copy(kept, newest.Baseline)
-	return kept
+	return instances
 }

@@ -196,7 +196,7 @@ func (s State) Ready(now time.Time) (missing []string) {
 	if s.Overloaded > 0 {
 		missing = append(missing, s.Overload())
 	}
-	return slices.Concat(missing, s.Starting(now), s.Unverified())
+	return slices.Concat(missing, s.Starting(now), s.Unverified(), s.UnverifiedServers())
 }
 
 // Starting lists what is missing before a command would be possible on any VM.
@@ -225,6 +225,7 @@ func (s State) Unverified() (missing []string) {
 		if !ok {
 			continue
 		}
+		twin, hasTwin := s.twinOf(id)
 		switch {
 		case vm.Identity.At.IsZero():
 			missing = append(missing, id.String()+": VM not verified yet")
@@ -232,10 +233,22 @@ func (s State) Unverified() (missing []string) {
 			missing = append(missing, id.String()+": "+vm.Identity.AboutStranger())
 		case !vm.Identity.Complete():
 			missing = append(missing, id.String()+": "+vm.Identity.Problems()[0])
+		case hasTwin:
+			missing = append(missing, id.String()+": "+twin.String()+" in hypervigil.yml is the same machine")
 		case !vm.Identity.Binding.Names.Covers(s.names[inventoried]):
 			missing = append(missing, id.String()+": VM not verified yet since its configuration changed")
 		case inventoried.ID != "" && !vm.Identity.Binding.HasID(inventoried.ID):
 			missing = append(missing, id.String()+": the VM has another ID than hypervigil.yml; run discover --update")
+		}
+	}
+	return missing
+}
+
+// UnverifiedServers lists the SQL Servers that were never read, although their VM is verified. Each has the reason.
+func (s State) UnverifiedServers() (missing []string) {
+	for id, vm := range s.Listed() {
+		for _, instance := range vm.Identity.NeverRead() {
+			missing = append(missing, id.String()+": "+vm.Identity.Unread[instance])
 		}
 	}
 	return missing

@@ -41,7 +41,7 @@ func hypervigil(s *incident.State, now time.Time) Hypervigil {
 	if h.Starting && onlyObserves { // no commands follow the start either
 		h.Text = "Hypervigil has just started."
 	}
-	h.Missing = append(starting, unverified...)
+	h.Missing = slices.Concat(starting, unverified, s.UnverifiedServers())
 	if more := len(h.Missing) - maxMissing; more > 0 {
 		h.Missing = append(h.Missing[:maxMissing], fmt.Sprintf("and %d more", more))
 	}
@@ -97,6 +97,9 @@ func readyToAct(s *incident.State, starting, unverified []string, now time.Time)
 	case len(unverified) > 0:
 		vms := Share(len(unverified), s.VMs.Len(), "VM")
 		return Hypervigil{State: Degraded, Text: "Ready, but not for " + vms + ", which could not be verified"}
+	case len(s.UnverifiedServers()) > 0:
+		servers := display.Plural(len(s.UnverifiedServers()), "SQL Server")
+		return Hypervigil{State: Degraded, Text: "Ready, but not for " + servers + ", which could not be verified"}
 	case s.LastWatchdog.IsZero():
 		return Hypervigil{State: Healthy, Text: "Ready, no alert has arrived yet"}
 	case now.Sub(s.LastWatchdog) > watchdogLate:

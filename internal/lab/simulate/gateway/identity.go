@@ -38,12 +38,13 @@ func (f *Fake) Identity(id evidence.VM) evidence.Identity {
 	if p.Binding.BIOSGUID != "" && p.Binding.ProductUUID != "" && !wmi.SameMachineID(p.Binding.BIOSGUID, p.Binding.ProductUUID) {
 		missing("the guest is another VM")
 	}
+	unread := map[string]string{}
 	for _, q := range vm.SQLServers {
 		l := f.login(id.Name, q.Instance, true, time.Minute, f.Model.Now())
 		s := guest.Service(q.ServiceName())
 		if !l.Known() || !l.Value.Up || f.Deaf(id.Name) != dial.Answered || s == nil || s.State != wmi.ServiceRunning {
 			if !q.Found {
-				missing("SQL Server %s is not healthy", q.Instance)
+				unread[q.Instance] = "SQL Server " + q.Instance + " is not healthy"
 			}
 			continue
 		}
@@ -62,7 +63,7 @@ func (f *Fake) Identity(id evidence.VM) evidence.Identity {
 		}
 	}
 	p.Services = f.serviceBaselines(vm, guest)
-	return p
+	return p.WithUnread(unread)
 }
 
 // replica is an availability group as one of its replicas reports it.

@@ -1,0 +1,35 @@
+package incident
+
+import (
+	"strings"
+
+	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
+)
+
+// twinOf finds another VM of hypervigil.yml, in any entry, whose addresses lead to the same machine. never_touch, pauses and limits of one
+// name would not hold for the other, so G33 allows neither a command.
+func (s *State) twinOf(id evidence.VM) (evidence.VM, bool) {
+	own := s.VMs.of(id).Identity.Binding
+	for _, entry := range s.Config.Clusters {
+		names, _ := s.VMs.namesOf.get(machine{Cluster: entry.Name, Name: strings.ToUpper(own.ComputerName)})
+		for _, name := range names {
+			other := evidence.VM{Cluster: entry.Name, Name: name}
+			if other != id && s.leadsTo(other, own) {
+				return other, true
+			}
+		}
+	}
+	return evidence.VM{}, false
+}
+
+// leadsTo reports whether the listed addresses of a VM lead to a machine. Its proof need not be complete, because a VM in never_touch may
+// lack the rights for that. A VM that discovery has found gets no command and has no limits, so it does not count.
+func (s *State) leadsTo(id evidence.VM, machine evidence.Binding) bool {
+	vm, listed := s.inventory(id)
+	if !listed || vm.Found {
+		return false
+	}
+	proof := &s.VMs.of(id).Identity
+	current := proof.Binding.Names.Guest == vm.Guest.Address
+	return current && len(proof.Differs) == 0 && proof.Binding.SameMachine(machine)
+}
