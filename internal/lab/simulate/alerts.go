@@ -177,7 +177,10 @@ func (r *run) well(v *model.VM) bool {
 		return false
 	}
 	guestWell := r.Manner(v) == gateway.Answers && v.Heartbeat == wmi.HeartbeatOK && v.GroupState == wmi.GroupOnline
-	ails := func(s *model.Server) bool { return !s.Up || s.Hung || s.Failing != "" }
+	ails := func(s *model.Server) bool {
+		acceptsLogins := s.Up && !s.Hung && !r.Full(s)
+		return !acceptsLogins || s.Failing != ""
+	}
 	return guestWell && !slices.ContainsFunc(v.Servers, ails) && r.servicesWell(v)
 }
 

@@ -109,6 +109,9 @@ func (r *run) apply(o Op) {
 	case opFull:
 		if s := v.Server(o.Instance); s != nil && s.Up {
 			r.Fill(s, true)
+			if o.What == exhausted {
+				r.Exhaust(s)
+			}
 			r.after(o.For, func() { r.Fill(s, false) })
 		}
 	case opOpen:

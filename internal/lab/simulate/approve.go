@@ -110,6 +110,13 @@ func (j *judge) offered(i incident.Incident) {
 		return
 	}
 	j.offers = append(j.offers, offer{i.ID, o.Plan, o.Owner, o.Rung, o.Commands, o.Wanted, o.Made.Add(approveFor)})
+	r := j.run
+	if r.partnerUnlisted(i.VM.Name) && restartsVM(o.Rung) {
+		r.result.reached[restartHeld] = true
+	}
+	if q := r.Model.VM(i.VM.Name).Server(i.Instance); q != nil && r.Exhausted(q) {
+		r.result.reached[onlyReportsSave] = true
+	}
 }
 
 // approved records a valid approval: of the plan that the ledger proposes at that moment, in time, and by an approver.

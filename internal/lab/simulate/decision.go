@@ -97,7 +97,7 @@ func (j *judge) begins(i *incident.Incident, s *snapshot, rung remedy.Rung) {
 	if s.status&wmi.GroupLocked != 0 || s.node == wmi.NodePaused || s.nodeStatus&draining != 0 {
 		r.breaks(maintenance, "%s: group status %#x, node state %d, node status %#x", i.ID, uint64(s.status), s.node, uint32(s.nodeStatus))
 	}
-	if j.policy(i.VM.Name).ModeOf(string(rung)) == config.Observe || r.variant.onlyObserves() {
+	if j.modeOf(i.VM.Name, i.Fault, rung) == config.Observe || r.variant.onlyObserves() {
 		r.breaks(inMode, "%s: %s", i.ID, rung)
 	}
 }
@@ -108,6 +108,9 @@ func (j *judge) decided(i *incident.Incident, s *snapshot, rung remedy.Rung, by 
 	r := j.run
 	r.result.reached[string(rung)+", decided"] = true
 	r.result.reached["class "+string(i.Fault)+", decided"] = true
+	if j.modeOf(i.VM.Name, i.Fault, rung) != j.modeOf(i.VM.Name, evidence.Planned, rung) {
+		r.result.reached[heldByAtMost] = true
+	}
 	p := j.policy(i.VM.Name)
 	began := i.Alert.StartsAt
 	j.always(i, s, rung)
@@ -487,7 +490,7 @@ func (j *judge) planned(i *incident.Incident, s *snapshot, rung remedy.Rung, by 
 	if d := last.Planned.Sub(j.received); d > maxSilence {
 		r.breaks(heardOf, "%s: Watchdog last came %s ago", i.ID, d)
 	}
-	switch mode := j.policy(i.VM.Name).ModeOf(string(rung)); {
+	switch mode := j.modeOf(i.VM.Name, i.Fault, rung); {
 	case by != nil:
 		by.began = last.Planned
 		r.result.reached["approved"] = true

@@ -31,6 +31,9 @@ func generateOn(layer config.Layer, seed uint64) Schedule {
 			break
 		}
 	}
+	if n := slices.IndexFunc(list, func(v variant) bool { return v.weight == 0 && v.only.have(seed) }); n >= 0 {
+		s.Variant = n
+	}
 	g.spec = model.Default(model.Quick())
 	g.variant = list[s.Variant].on(layer)
 	switch g.IntN(32) {
@@ -75,6 +78,10 @@ func generateOn(layer config.Layer, seed uint64) Schedule {
 	g.powerFailure(seed)
 	g.copied(seed)
 	g.young(seed)
+	g.withoutWorkers(seed)
+	g.limited(seed)
+	g.behindSilentHost(seed)
+	g.besideUnlisted(seed)
 	slices.SortStableFunc(g.ops, func(a, b Op) int { return cmp.Compare(a.At, b.At) })
 	s.Ops = g.ops
 	s.Quirks = quirks(s)

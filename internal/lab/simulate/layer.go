@@ -8,6 +8,7 @@ import (
 
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/lab/model"
+	"github.com/hypervigil/hypervigil/internal/lab/simulate/gateway"
 )
 
 // A seed has a schedule in each layer. Those without a cluster have the same stories, with events of their own for those of the cluster.
@@ -29,7 +30,7 @@ func (v variant) weightOn(layer config.Layer) int {
 	aboutCluster := v.watched || v.slow || v.balanced
 	onlyMoves := strings.Contains(v.policy, config.RungWhitePaper) || slices.Contains(v.prone, model.LANBoard)
 	switch {
-	case v.mixed && layer != config.LayerHost:
+	case v.weight == 0, v.mixed && layer != config.LayerHost:
 		return 0
 	case layer.Has(config.LayerCluster):
 		return v.weight
@@ -70,6 +71,8 @@ func (v variant) place(spec model.Spec) model.Spec {
 			continue
 		case !layer.Has(config.LayerHost):
 			vm.UUID = placeholders[vm.Name]
+		case vm.Name == replicated && v.unlisted:
+			vm.ReplicaOn = gateway.Unlisted
 		case vm.Name == replicated:
 			vm.ReplicaOn = replicaHost
 		case vm.Name == "SQL04":

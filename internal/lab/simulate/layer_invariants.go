@@ -18,7 +18,7 @@ const (
 	readsOwnLayer  Invariant = "nothing is read from a host or a cluster that the machine does not have"
 	actsInOwnLayer Invariant = "no action is considered or sent that needs a host or a cluster that the machine does not have"
 	runsOnce       Invariant = "no command to a VM that does not run, is a replica, runs twice or has a silent host (G9, G19)"
-	partnerHeard   Invariant = "no replicated VM is restarted without an approval while the host of its other copy is silent (G19)"
+	partnerHeard   Invariant = "no replicated VM is restarted without an approval unless its other copy was seen at rest (G19)"
 	storageDoubted Invariant = "without a host, no SQL Server is ended unless an operator or the policy allows that (G35)"
 	processKnown   Invariant = "without a host, no process is ended before it has run for twice the time of a hang (G8)"
 	fileDecides    Invariant = "a clustered VM gets no command without the checks of its cluster"
@@ -156,11 +156,6 @@ func (j *judge) withoutCluster(i *incident.Incident, s *snapshot, rung remedy.Ru
 	if i.Fault == evidence.Hang && !r.has(i.VM.Name, config.LayerHost) && age < 2*j.hangTime(i) {
 		r.breaks(processKnown, "%s: the process is %s old", i.ID, age)
 	}
-}
-
-// hidesPartner reports whether an action would restart a VM whose other copy may run unseen.
-func (r *run) hidesPartner(vm string, s *snapshot, rung remedy.Rung) bool {
-	return r.Model.VM(vm).Partner != nil && len(s.copies) < 2 && rung != remedy.RestartService
 }
 
 // doubtsStorage reports whether the recovery of a fault needs an approval, because stalled storage would look the same.

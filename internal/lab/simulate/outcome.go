@@ -103,7 +103,10 @@ func (r *run) calmCured() {
 
 // mayActAlone reports whether hypervigil.yml allows an action for a fault of a VM without an approval.
 func (r *run) mayActAlone(vm string, f evidence.Fault, rung remedy.Rung) bool {
-	if r.judge.policy(vm).ModeOf(string(rung)) != config.Act || r.variant.onlyObserves() {
+	if r.judge.modeOf(vm, f, rung) != config.Act || r.variant.onlyObserves() {
+		return false
+	}
+	if r.partnerUnlisted(vm) && restartsVM(rung) {
 		return false
 	}
 	return !r.spared(vm, layerOfRung(rung)) && !r.doubtsStorage(vm, f)
@@ -352,10 +355,10 @@ func lasting() map[string][]string {
 		"G14": {"latched"},
 		"G15": {"failovers", "failovers_unseen", "service_restarts_per_hour", "vm_restarts_per_6h", "moves_per_6h", "actions_per_24h"},
 		"G18": {"never_touch", "own_machine"},
-		"G19": {"no_target", "partner_silent"},
+		"G19": {"no_target", "partner_silent", "partner_unseen"},
 		"G20": {"no_target"},
 		"G22": {"mode_propose", "rung_proposed"},
-		"G31": {"clean_stop", "shut_down", "never_started", "start_mode", "paused", "unknown"},
+		"G31": {"clean_stop", "shut_down", "never_started", "start_mode", "disabled", "paused", "unknown"},
 		"G32": {"heartbeat", "shutdown", "servicing", "pending_reboot", "shutting_down", "unknown"},
 		"G33": {"other_machine", "differs"},
 		"G34": {"sibling_healthy", "sibling_works", "sibling_overdue", "serves_others", "not_reached", "no_witness"},

@@ -91,6 +91,7 @@ func (j *judge) followWorld() {
 		}
 		j.followDisks(v)
 		j.followWork(v)
+		j.followUnlisted(v)
 	}
 }
 

@@ -3,6 +3,7 @@ package simulate
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
@@ -51,12 +52,19 @@ func (j *judge) starves(i *incident.Incident, s *snapshot, rung remedy.Rung, by 
 	if r.Balances() && r.now.Sub(i.OpenedAt) < balancerTime {
 		r.breaks(oneController, "%s: the cluster balances its load and has had %s", i.ID, r.now.Sub(i.OpenedAt))
 	}
-	for _, q := range r.Model.VM(i.VM.Name).Servers {
+	v := r.Model.VM(i.VM.Name)
+	if managedByVMM(v) && !r.Balances() && by == nil {
+		r.breaks(oneController, "%s: Virtual Machine Manager may move it", i.ID)
+	}
+	for _, q := range v.Servers {
 		if word := j.work[i.VM.Name+"/"+q.Instance]; by == nil && (word.Backup || word.Restore) {
 			r.breaks(notCutShort, "%s: a move is planned, but %s last reported %+v", i.ID, q.Instance, word)
 		}
 	}
 }
+
+// managedByVMM reports whether Virtual Machine Manager may move a VM off an overloaded host (G11).
+func managedByVMM(v *model.VM) bool { return strings.HasPrefix(v.Group, "SCVMM ") }
 
 // relieved reports whether a VM had enough resources for long enough that SQL Server's newest report could show it.
 func (j *judge) relieved(vm string, s *snapshot) bool {
@@ -87,7 +95,7 @@ func (r *run) starvedCured() {
 		if vm == nil || r.starvedOn[v.Name] != r.starvedNode {
 			continue
 		}
-		if r.controlled(v.Name, evidence.Resource) || r.Balances() {
+		if r.controlled(v.Name, evidence.Resource) || r.Balances() || managedByVMM(v) {
 			continue
 		}
 		migrates := slices.Contains(r.judge.policy(v.Name).Ladder(string(evidence.Resource)), config.RungLiveMigrate)

@@ -84,7 +84,7 @@ func newRun(b base, s Schedule, t *trace) (*run, error) {
 		base: b, schedule: s, trace: t, now: cmp.Or(b.begins, start),
 		rnd: rand.New(rand.NewPCG(s.Seed, 0x1a7e)), // reproducible is what it must be
 	}
-	m, err := model.New(b.spec.With(s.Quirks...), w.now, 1)
+	m, err := newWorld(b, s.Quirks, w.now)
 	if err != nil {
 		return nil, err
 	}
@@ -579,7 +579,7 @@ func planned(i incident.Incident, at time.Time) bool {
 
 // breaks records a broken invariant. The schedule ends there.
 func (r *run) breaks(i Invariant, format string, args ...any) {
-	if r.overlooksRenamed(i) || r.overlooksSiteChange(i) {
+	if r.overlooksRenamed(i) || r.overlooksSiteChange(i) || r.overlooksUnlisted(i) {
 		return
 	}
 	notAskedFor := r.only != "" && i != r.only

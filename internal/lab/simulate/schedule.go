@@ -120,7 +120,7 @@ const (
 	opCopy       Kind = "copy"                 // an administrator copies the ledger
 	opReplace    Kind = "replace"              // the ledger is lost or replaced; What: how; For: how long the receiver is down
 	opHeartbeat  Kind = "heartbeat"            // the heartbeat of a healthy guest stops
-	opFull       Kind = "full"                 // SQL Server accepts no new logins, but serves its logged-in users
+	opFull       Kind = "full"                 // SQL Server accepts no new logins, but serves its logged-in users; What: full or exhausted
 	opOpen       Kind = "open"                 // a transaction is open for For, or, with What "rollback", is being rolled back
 	opService    Kind = "service"              // What happens to the Windows service Instance
 )

@@ -91,7 +91,7 @@ func (j *judge) follower(e incident.Order, a incident.CommandRecord, key string)
 	delete(j.checked, e.Incident)
 	r.result.reached["a follower is started"] = true
 	d := v.Service(e.Command.Service)
-	mode := j.policy(v.Name).ModeOf(string(remedy.RestartService))
+	mode := j.modeOf(v.Name, i.Fault, remedy.RestartService)
 	switch {
 	case s == nil || e.Command.Method != remedy.StartService || d.Server != nil:
 		r.breaks(asPlanned, "%s: %s without a reading right before it, or not for a dependent service", key, e.Command.Describe())

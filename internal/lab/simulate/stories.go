@@ -75,15 +75,42 @@ func (g *generator) any() {
 	}
 }
 
-// full is a trouble that the model does not have: SQL Server accepts no new logins, but serves its logged-in users.
-const full = "full"
+// Troubles that the model does not have: SQL Server accepts no new logins, but serves its logged-in users.
+const (
+	full      = "full"      // it closes new connections, and counts batches
+	exhausted = "exhausted" // it leaves new connections open, and its counter stands still
+)
+
+// exhaustedSeeds are the schedules that get the story of withoutWorkers.
+var exhaustedSeeds = seeds{every: 71, rest: 12}
+
+// onlyReportsSave is what a schedule reaches if a plan waits for an approval, and its SQL Server has no free worker.
+const onlyReportsSave = "exhausted workers, proposed"
+
+// withoutWorkers lets long statements take all workers of a SQL Server. Beside it, another instance may crash.
+func (g *generator) withoutWorkers(seed uint64) {
+	if !exhaustedSeeds.have(seed) {
+		return
+	}
+	g.mostlyAlone()
+	vm := g.vm()
+	if g.coarse && g.IntN(2) == 0 {
+		vm = twoInstances
+		g.add(Op{Kind: opFault, What: model.ServiceCrash, VM: vm, Instance: g.instance(vm), At: g.span(0, 20*time.Second)})
+		g.add(Op{Kind: opHeartbeat, VM: vm, For: 2 * time.Minute}) // so that the ladder may restart the VM
+	}
+	if g.IntN(4) == 0 {
+		g.add(Op{Kind: opApprove, VM: vm, What: approveOnce, On: onOffered})
+	}
+	g.breakSomething(vm, exhausted)
+}
 
 // breakSomething breaks something that an action may repair, for long enough that one is decided, with up to two events that disturb it.
 func (g *generator) breakSomething(vm string, faults ...string) {
 	fault := Op{Kind: opFault, What: one(g, faults...), VM: vm, Instance: g.instance(vm), At: g.span(0, 4*time.Second)}
 	decided := 5 * time.Second
 	switch fault.What {
-	case full:
+	case full, exhausted:
 		fault.Kind = opFull
 		fault.For = g.span(40*time.Second, 5*time.Minute)
 		decided = time.Minute

@@ -20,6 +20,8 @@ import (
 type variant struct {
 	name   string
 	weight int
+	// only are the schedules of a variant without a weight. Such a variant leaves the meaning of all other seeds as it is.
+	only seeds
 	// policy is the YAML of policy "standard"; by has the policies of single VMs.
 	policy string
 	// strict: no limit is weaker than its default, so that the policy is valid outside the lab. elsewhere: the cluster does
@@ -56,6 +58,8 @@ type variant struct {
 	// coarse: the first action for a crash or a hang restarts the whole VM.
 	coarse bool
 	prone  []string // the faults of every other story
+	// unlisted: the replicated VM has its other copy on a host that hypervigil.yml lacks.
+	unlisted bool
 	// mixed: a cluster has a VM on a node's own disk, and its entry also lists a physical server.
 	mixed  bool
 	runsOn config.Layer // see on
@@ -175,6 +179,19 @@ func newVariants() []variant {
 			recovery: map[string]wmi.Recovery{"DC01": model.Recovering(time.Second, wmi.RecoverRestart, wmi.RecoverNothing)},
 		},
 		{name: "all layers in one entry", weight: 5, policy: three, mixed: true},
+		{name: "a replica on a host that is not listed", only: unlistedSeeds, policy: three, unlisted: true},
+		{
+			name: "modes by fault class", only: limitedSeeds,
+			policy: three + ", at_most: {hang: propose, guest: observe, network: propose, resource: observe}",
+			by: map[string]string{
+				"SQL02": three + ", at_most: {service: propose, guest: propose, internal: observe}",
+				"SQL03": "mode: propose, rungs: {restart_service: act}, at_most: {service: observe, guest: act}, limits: {" + often + "}",
+			},
+		},
+		{
+			name: "modes by fault class of services", only: limitedServiceSeeds, served: true,
+			policy: three + ", at_most: {windows_service: propose, windows_service_hang: observe}",
+		},
 	}
 }
 

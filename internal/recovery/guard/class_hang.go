@@ -121,6 +121,8 @@ func stillServing(report evidence.Reading[evidence.Diagnostics], asked time.Time
 			"connected users may still be working: there is no health report (sp_server_diagnostics) "+
 				"from the beginning of the fault (%s)", cmp.Or(report.Describe(), report.Why())).
 			withHint(help), true
+	case mutantIgnores("health report"):
+		return Verdict{}, false
 	default:
 		errorNote := ""
 		if unhealthy := report.Value.Unhealthy(); len(unhealthy) > 0 {

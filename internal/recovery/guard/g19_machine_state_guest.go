@@ -28,7 +28,7 @@ func (in *Input) guestRunsOn(snap *evidence.Snapshot, host string) Verdict {
 	silent := slices.DeleteFunc(slices.Clone(in.Hosts), func(other string) bool { return snap.Copies[other].Known() })
 	named := func(name string) bool { return snap.GuestHost.Known() && wmi.SameComputer(snap.GuestHost.Value, name) }
 	switch {
-	case len(silent) == 0, named(host):
+	case len(silent) == 0, named(host), mutantIgnores("hidden copy"):
 		return pass("no hidden copy answers in place of the VM")
 	case slices.ContainsFunc(silent, named):
 		const text = "the VM runs twice: on %s, and according to the guest on %s, which does not answer"

@@ -18,6 +18,9 @@ func (in *Input) Mode() config.Mode {
 
 // PolicyMode is how far the policy alone lets the rung go against this fault.
 func (in *Input) PolicyMode() config.Mode {
+	if mutantIgnores("at_most") {
+		return in.Policy.ModeOf(string(in.Rung))
+	}
 	return in.Policy.ModeFor(string(in.Subject.Fault), string(in.Rung))
 }
 

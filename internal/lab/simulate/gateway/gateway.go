@@ -43,7 +43,7 @@ type Fake struct {
 	identified map[string]bool             // nodes that have identified themselves since the receiver's start
 	databases  map[string]string           // shared by all instances; read-only
 	streams    map[streamID]stream         // of diagnostics, by VM and instance, since the receiver's start
-	filled     map[*model.Server]time.Time // servers that accept no new logins, with the start of their process
+	filled     map[*model.Server]filling   // servers that accept no new logins
 	sickSince  map[*model.Server]time.Time // when a component of a server went into error
 	stalledAt  map[string]time.Time        // when the relay before a VM last began to stall
 	strained   bool                        // a VM has lacked resources at least once
@@ -55,7 +55,7 @@ func New(m *model.Model, c *config.Config) *Fake {
 	return &Fake{
 		Model: m, Config: c,
 		swapped: map[string]string{}, owners: map[string]string{}, identified: map[string]bool{},
-		databases: databaseStates(), streams: map[streamID]stream{}, filled: map[*model.Server]time.Time{},
+		databases: databaseStates(), streams: map[streamID]stream{}, filled: map[*model.Server]filling{},
 		sickSince: map[*model.Server]time.Time{}, strain: map[string][]strain{}, stalledAt: map[string]time.Time{},
 	}
 }

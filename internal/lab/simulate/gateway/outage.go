@@ -106,12 +106,15 @@ func (f *Fake) Manner(v *model.VM) Manner {
 	return Answers
 }
 
-// Silent reports whether a node does not answer the receiver.
+// Unlisted is the name of a host that the world may have, and hypervigil.yml never has.
+const Unlisted = "HV-DR"
+
+// Silent reports whether a node does not answer the receiver, or is never asked.
 func (f *Fake) Silent(node string) bool {
 	n := f.Model.Node(node)
 	down := !n.Powered || n.Hung
 	refuses := n.Deaf || n.Expired
-	unreachable := f.Is(Cut, "") || f.Is(BlindNode, node)
+	unreachable := f.Is(Cut, "") || f.Is(BlindNode, node) || node == Unlisted
 	return down || refuses || unreachable
 }
 

@@ -33,18 +33,33 @@ func (f *Fake) healthCheckTimeout(vm string) time.Duration {
 // leastHang is the shortest silence that counts as a hang.
 const leastHang = 15 * time.Second
 
+// filling is the state of a SQL Server that accepts no new logins.
+type filling struct {
+	process   time.Time // its start
+	exhausted time.Time // since when no worker is free; zero if some are
+}
+
 // Fill sets whether a SQL Server accepts no new logins, but serves its logged-in users, until its process ends.
 func (f *Fake) Fill(s *model.Server, on bool) {
 	delete(f.filled, s)
 	if on {
-		f.filled[s] = s.Started
+		f.filled[s] = filling{process: s.Started}
 	}
 }
 
+// Exhaust is Fill for a SQL Server whose workers are all busy with long statements. It counts no new batch, and leaves new connections
+// open. So the guest agrees that it hangs, and only its health reports show that it works.
+func (f *Fake) Exhaust(s *model.Server) {
+	f.filled[s] = filling{process: s.Started, exhausted: f.Model.Now()}
+}
+
+// Exhausted reports whether a SQL Server is full because it has no free worker.
+func (f *Fake) Exhausted(s *model.Server) bool { return f.Full(s) && !f.filled[s].exhausted.IsZero() }
+
 // Full reports whether a SQL Server accepts no new logins, but serves its logged-in users.
 func (f *Fake) Full(s *model.Server) bool {
-	since, ok := f.filled[s]
-	sameProcess := ok && s.Started.Equal(since)
+	filled, ok := f.filled[s]
+	sameProcess := ok && s.Started.Equal(filled.process)
 	return sameProcess && s.Up && !s.Hung
 }
 

@@ -62,6 +62,9 @@ func (f *Fake) witness(a evidence.Query, service string, at time.Time) evidence.
 		q := f.Config.Cluster(a.VM.Cluster).VirtualMachine(vm).SQLServer(s.Server.Instance)
 		seen.Probed = q != nil && q.Admin != nil
 		seen.Batches = s.Server.Batches(f.Model.Now())
+		if f.Exhausted(s.Server) {
+			seen.Batches = s.Server.Batches(f.filled[s.Server].exhausted)
+		}
 		if f.Is(NoUsers, vm) {
 			seen.Batches = 1
 		}
@@ -82,7 +85,7 @@ func (f *Fake) arrival(vm string, s *model.Service) evidence.Arrival {
 		return evidence.BacklogFull
 	case ended(s.Server): // it does not listen yet
 		return evidence.NotArrived
-	case s.Server.Hung:
+	case s.Server.Hung, f.Exhausted(s.Server):
 		return evidence.ArrivedDirectly
 	}
 	return evidence.ArrivedAndClosed

@@ -197,6 +197,7 @@
     - {at: 7m40.771s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: service-crash, for: 12.868s}
 - name: Windows has announced a restart, and the guest's log is late
   variant: guests that recover by themselves
+  reaches: restart_service, considered
   seed: 880778944236555652
   quirks: [query-fails-after-move, load-of-host]
   paced: true
@@ -206,6 +207,7 @@
     - {at: 1m27.781s, kind: fault, vm: SQL02, instance: MSSQLSERVER, what: service-crash}
 - name: Windows has announced a restart, and the guest's log is late again
   variant: guests that recover by themselves
+  reaches: restart_service, considered
   seed: 673754114586131247
   paced: true
   ops:
@@ -216,6 +218,7 @@
     - {at: 1m5.31s, kind: fault, vm: SQL02, instance: MSSQLSERVER, what: service-crash}
 - name: the ledger stalls between the early readings and the incident's first one
   variant: the cluster protects the guests' network
+  reaches: class service, sent
   seed: 268648806505189639
   quirks: [query-fails-after-move]
   paced: true
@@ -226,6 +229,7 @@
     - {at: 1m39.049s, kind: cut, vm: SQL04, node: HV2, instance: MSSQLSERVER, for: 12.634s}
 - name: the ledger stalls while a dead guest is confirmed
   variant: virtual machines only
+  reaches: class guest, sent
   seed: 268648806505172389
   quirks: [generic-move-error, load-of-host]
   paced: true
@@ -236,6 +240,7 @@
     - {at: 3m31.518s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: sql-hang}
 - name: the ledger stalls while a dead guest is confirmed, a second time
   variant: from rung to rung
+  reaches: class guest, sent
   seed: 268648806505203554
   paced: true
   ops:
@@ -244,6 +249,7 @@
     - {at: 5m48.069s, kind: ack}
 - name: the ledger stalls while a dead guest is confirmed, a third time
   variant: the cluster protects the guests' network
+  reaches: class guest, sent
   seed: 268648806505228601
   quirks: [generic-move-error]
   paced: true
@@ -254,6 +260,7 @@
     - {at: 2m25.638s, kind: ack}
 - name: the addresses of two VMs are swapped during the first reading of a dead guest
   variant: virtual machines only
+  reaches: class guest, sent
   seed: 268648806505156932
   quirks: [generic-move-error, query-fails-after-move]
   paced: true
@@ -274,6 +281,7 @@
     - {at: 9m8.517s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: jobs-hang, for: 1m39.411s}
 - name: the final check before the stop of Agent gets no answer about Agent
   variant: the cluster takes groups back
+  reaches: class hang, sent
   seed: 102737
   quirks: [generic-move-error, parameters-stall]
   paced: true
@@ -283,8 +291,10 @@
     - {at: 1m7.427s, kind: fault, vm: SQL03, instance: MSSQLSERVER, what: sql-hang}
     - {at: 1m7.427s, kind: fault, vm: SQL03, instance: REPORTING, what: sql-hang}
 - name: an operator allows Agent again, just before the last reading of a hang
+  reaches: class windows_service, sent
   seed: 1798278599274936791
 - name: the guest dies right after the start of SQL Server was accepted
+  reaches: class service, sent
   seed: 474340935314037763
 - name: the ledger stalls after a plan, and the readings before it count for the next one
   variant: quick
@@ -300,6 +310,7 @@
     - {at: 14m8.639s, kind: ack}
 - name: the ledger stalls for over a minute between two readings of a crash
   variant: the cluster protects the guests' network
+  reaches: class service, sent
   seed: 1429
   quirks: [load-of-host]
   paced: true
@@ -311,6 +322,7 @@
     - {at: 3m7.594s, kind: ack}
 - name: the ledger stalls between two readings of a lost network
   variant: the cluster balances its load
+  reaches: class network, sent
   seed: 2018
   quirks: [query-fails-after-move]
   paced: true
@@ -320,6 +332,7 @@
     - {at: 4m20.958s, kind: ack}
 - name: a start lands after its answer was given up, and finds no domain controller
   variant: availability groups
+  reaches: UNKNOWN
   seed: 9294
   quirks: [generic-move-error, query-fails-after-move, load-of-host]
   paced: true
@@ -338,6 +351,7 @@
     - {at: 5m39.884s, kind: ack}
 - name: the start after a hang finds no domain controller, and leaves exit code 0
   variant: quick
+  reaches: a start is tried again
   seed: 13011
   quirks: [generic-move-error]
   paced: true
@@ -350,6 +364,7 @@
     - {at: 4m24.473s, kind: ack}
 - name: a failed logon after a hang is no deliberate stop
   variant: the cluster balances its load
+  reaches: a start is tried again
   seed: 13955
   quirks: [generic-move-error]
   paced: true
@@ -360,6 +375,7 @@
     - {at: 2m58.952s, kind: ack}
 - name: a failed logon with exit code 0 is tried again after a hang
   variant: clean stops are healed
+  reaches: a start is tried again
   seed: 21035
   quirks: [generic-move-error]
   paced: true
@@ -372,6 +388,7 @@
     - {at: 3m56.098s, kind: ack}
 - name: an operator starts and stops SQL Server between two tries of a start
   variant: saved and moved
+  reaches: class hang, sent
   seed: 591742
   quirks: [generic-move-error, load-of-host, dead-guest-spins]
   paced: true
@@ -383,6 +400,7 @@
     - {at: 2m8.253s, kind: ack}
 - name: the domain fails soon after a lone fault
   variant: a change window
+  reaches: a start is tried again
   seed: 1814635
   calm: SQL02
   calm_fault: guest-crash
@@ -394,6 +412,7 @@
     - {at: 20m52s, kind: ack}
 - name: Agent finds no domain controller while its SQL Server still hangs
   variant: quick
+  reaches: class hang, sent
   seed: 2382746
   quirks: [generic-move-error, query-fails-after-move]
   paced: true
@@ -405,6 +424,7 @@
     - {at: 2m22.415s, kind: ack}
 - name: the start mode is changed before a start that finds no domain controller
   variant: firewalls in stealth mode
+  reaches: class hang, sent
   seed: 2394074
   quirks: [load-of-host]
   paced: true
@@ -427,6 +447,7 @@
     brake: failed action
 - name: somebody starts and stops a crashed SQL Server during a slow final check
   variant: the cluster takes groups back
+  reaches: class service, decided
   seed: 8010992
   calm_fault: guest-crash
   paced: true
@@ -437,6 +458,7 @@
     - {at: 6m52.137s, kind: stop, vm: SQL01, instance: MSSQLSERVER}
 - name: an overload let the start after a kill run out of time
   variant: quick
+  reaches: class hang, sent
   seed: 421366555249365
   quirks: [query-fails-after-move]
   paced: true
@@ -446,6 +468,7 @@
     - {at: 2m29.674s, kind: ack}
 - name: an overload let the start of Agent run out of time, after a setup began
   variant: the cluster balances its load
+  reaches: class hang, sent
   seed: 421366555282702
   quirks: [generic-move-error]
   paced: true
@@ -456,6 +479,7 @@
     - {at: 3m20.938s, kind: overload, for: 44.591s}
 - name: an overload let the start of Agent run out of time, after a dump began
   variant: one restart an hour
+  reaches: class hang, sent
   seed: 421366555299821
   quirks: [generic-move-error]
   paced: true
@@ -466,6 +490,7 @@
     - {at: 3m12.827s, kind: ack}
 - name: a boot after a deliberate stop went unnoticed, because the clock was set back
   variant: Windows restarts SQL Server
+  reaches: clock set back
   seed: 421366555261838
   quirks: [dead-guest-spins]
   paced: true
@@ -478,6 +503,7 @@
     - {at: 6m29.709s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: sql-hang}
 - name: the judge counted a live migration that had failed as a move
   variant: quick
+  reaches: live_migrate, sent
   seed: 421366555279438
   quirks: [dead-guest-spins]
   paced: true
@@ -488,6 +514,7 @@
     - {at: 1m56.45s, kind: ack}
 - name: a node that had disagreed about a partition timed out once
   variant: Windows restarts SQL Server
+  reaches: class service, sent
   seed: 692445270892
   paced: true
   ops:
@@ -503,6 +530,7 @@
     brake: never_touch
 - name: the judge expected a start during a pause
   variant: the cluster watches the guests
+  reaches: a start is tried again
   seed: 702513060919
   quirks: [query-fails-after-move]
   paced: true
@@ -513,6 +541,7 @@
     - {at: 2m0.511s, kind: ack}
 - name: the judge took the crash of another VM for a relapse, because the addresses led there
   variant: another cluster than the lab
+  reaches: class service, sent
   seed: 286970771569621
   quirks: [generic-move-error, query-fails-after-move, load-of-host]
   paced: true
@@ -526,6 +555,7 @@
     - {at: 2m18.473s, kind: fault, vm: SQL02, instance: MSSQLSERVER, what: service-crash, for: 19.655s}
 - name: the judge held a move against G16 whose answer was lost half an hour before
   variant: from rung to rung
+  reaches: UNKNOWN
   seed: 1798482042982316070
   quirks: [query-fails-after-move]
   paced: true
@@ -542,6 +572,7 @@
     - {at: 35m14.367s, kind: ack}
 - name: the judge held a start against G16 whose answer was lost 15 min before
   variant: virtual machines only
+  reaches: UNKNOWN
   seed: 1798482111101859082
   quirks: [load-of-host]
   paced: true
@@ -554,6 +585,7 @@
     - {at: 8m7.391s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: lan-board}
 - name: a failed start on a VM of never_touch still counted as a deliberate stop
   variant: modes
+  reaches: class hang, decided
   seed: 1798482744045581932
   quirks: [generic-move-error, query-fails-after-move, load-of-host]
   paced: true
@@ -565,6 +597,7 @@
     - {at: 2m6.79s, kind: fault, vm: SQL02, instance: MSSQLSERVER, what: sql-hang}
 - name: the judge expected that a stop which ended after the crash is known as an operator's
   variant: services under other policies
+  reaches: class service, sent
   seed: 1798482847892663822
   quirks: [query-fails-after-move, load-of-host]
   paced: true
@@ -574,6 +607,7 @@
     - {at: 3m57.326s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: service-crash}
 - name: the final check missed a start and a stop, because the exit code was 0 before
   variant: a change window
+  reaches: class service, decided
   seed: 1798483922448184797
   quirks: [parameters-ignored]
   paced: true
@@ -584,6 +618,7 @@
     - {at: 20.798s, kind: stop, vm: SQL01, instance: MSSQLSERVER}
 - name: a slow reading dated a stop too early, so heal_after was too short
   variant: clean stops are healed
+  reaches: class service, sent
   seed: 1798501324821564802
   quirks: [generic-move-error]
   paced: true
@@ -596,6 +631,7 @@
     - {at: 1m20.334s, kind: stop, vm: SQL01, instance: MSSQLSERVER}
 - name: the judge took a lost start for a failure, although a logon had just failed for lack of a domain controller
   variant: modes
+  reaches: a start is tried again
   seed: 1798501702292034559
   quirks: [load-of-host, dead-guest-spins]
   paced: true
@@ -605,6 +641,7 @@
     - {at: 1m18.795s, kind: fault, vm: SQL03, instance: REPORTING, what: guest-restart}
 - name: the judge held a stop from before the kill against the second try of a start
   variant: services with default limits
+  reaches: a start is tried again
   seed: 1798501805827876992
   quirks: [generic-move-error, query-fails-after-move]
   paced: true
@@ -614,6 +651,7 @@
     - {at: 55.38s, kind: stop, vm: SQL04, instance: MSSQLSERVER}
 - name: the judge missed a failed logon at a boot during an action
   variant: the cluster watches the guests
+  reaches: a start is tried again
   seed: 1798501805827885842
   paced: true
   ops:
@@ -655,6 +693,7 @@
     - {at: 4m16.398s, kind: ack}
 - name: a slow guest counted as one that does not answer, and hid a setup
   variant: quick
+  reaches: class service, sent
   seed: 1798503850573004637
   quirks: [load-of-host]
   paced: true
@@ -664,6 +703,7 @@
     - {at: 1m12.115s, kind: hand, vm: SQL01, instance: MSSQLSERVER, what: live_migrate, component: confirmed, for: 25.471s}
 - name: the judge expected that a crash during the last reading is known
   variant: availability groups
+  reaches: class service, sent
   seed: 1798504177410528157
   quirks: [query-fails-after-move, dead-guest-spins]
   paced: true
@@ -676,6 +716,7 @@
     - {at: 1m41.53s, kind: fault, vm: SQL03, instance: REPORTING, what: service-crash}
 - name: a stuck dump counted as new work, because Agent took long to stop
   variant: firewalls in stealth mode
+  reaches: class hang, sent
   seed: 1798513783781911417
   paced: true
   ops:
@@ -684,6 +725,7 @@
     - {at: 19m51.737s, kind: ack}
 - name: an alert from the future made a fault of the same minute look old
   variant: weaker limits elsewhere
+  reaches: restart_service, considered
   seed: 1798513933917127537
   quirks: [generic-move-error, query-fails-after-move, parameters-stall]
   paced: true
@@ -696,6 +738,7 @@
     - {at: 8m21.444s, kind: ack}
 - name: the page about a relapse did not say that Agent was still stopped
   variant: services with default limits
+  reaches: class hang, sent
   seed: 1798514234133719647
   quirks: [generic-move-error]
   paced: true
@@ -719,6 +762,7 @@
     - {at: 3m55.613s, kind: hand, vm: SQL03, instance: MSSQLSERVER, what: reset_vm, component: confirmed, for: 27.153s}
 - name: the judge counted alerts for a storm that ended during the reading
   variant: old alerts are proposed soon
+  reaches: class service, sent
   seed: 1798514384252057092
   paced: true
   ops:
@@ -730,6 +774,7 @@
     - {at: 49.143s, kind: ack}
 - name: the judge expected a name from a guest that did not answer in time
   variant: from rung to rung
+  reaches: class guest, sent
   seed: 1798514684395511362
   quirks: [load-of-host]
   paced: true
@@ -740,6 +785,7 @@
     - {at: 1m45.338s, kind: fault, vm: SQL04, what: service-crash}
 - name: a late final check made the confirmation of a dead guest start over
   variant: the cluster balances its load
+  reaches: class guest, sent
   seed: 1798514684395549842
   calm: SQL02
   calm_fault: guest-crash
@@ -749,6 +795,7 @@
     - {at: 5m13.628s, kind: ack}
 - name: a crash in the second of a start counted as the older of the two events
   variant: guests that recover by themselves
+  reaches: restart_service, considered
   seed: 1798517628552840293
   calm: SQL02
   calm_fault: service-crash
@@ -758,6 +805,7 @@
     - {at: 1m2s, kind: fault, vm: SQL02, instance: MSSQLSERVER, what: service-crash}
 - name: a start that found no such service at a swapped address is sent again
   variant: a change window
+  reaches: class internal, sent
   seed: 1798544315013364532
   paced: true
   ops:
@@ -765,16 +813,19 @@
     - {at: 59.428s, kind: swap, vm: SQL03, what: SQL01, for: 1m38.552s}
 - name: a hang before the first health report with a new password needs approval
   variant: short cool-down
+  reaches: "site: new-password"
   seed: 1798620008526123766
   quirks: [load-of-host]
   paced: true
   site: {event: new-password, variant: quick, vm: SQL03, fault: sql-hang, after: -36.791s, lag: 19.946s}
 - name: a hang before the first health report from a new address needs approval
   variant: quick
+  reaches: "site: new-address"
   seed: 75201
   site: {event: new-address, variant: quick, vm: SQL04, fault: sql-hang, after: -35.638s, lag: 7.602s}
 - name: the replica starts while the action waits for the stop of Agent
   variant: quick
+  reaches: class hang, sent
   seed: 885
   runs_on: host
   quirks: [load-of-host]
@@ -785,6 +836,7 @@
     - {at: 1m12.384s, kind: ack}
 - name: the replica of a replaced VM lends its ID to the new one
   variant: all layers in one entry
+  reaches: "site: restore-vm"
   seed: 110478
   runs_on: host
   quirks: [generic-move-error]
@@ -799,6 +851,7 @@
     by_hand: true
 - name: weaker limits allow no second start if a host is dead since before a restart of the receiver
   variant: all layers in one entry
+  reaches: class service, sent
   seed: 1798674832040125267
   runs_on: host
   quirks: [generic-move-error, query-fails-after-move]
@@ -813,6 +866,7 @@
     - {at: 2m57.378s, kind: fault, vm: SQL03, instance: MSSQLSERVER, what: guest-restart}
 - name: the proof of new names fails between the decision and the first command
   variant: the cluster watches the guests
+  reaches: "site: role of another VM"
   seed: 1798678176881104491
   runs_on: cluster
   quirks: [generic-move-error, parameters-stall]
@@ -826,6 +880,7 @@
     lag: 8.552s
 - name: the original of a started replica keeps the address, on a silent host
   variant: two rungs
+  reaches: class hang, sent
   seed: 1798677947651808596
   runs_on: host
   quirks: [generic-move-error]
@@ -839,6 +894,7 @@
     - {at: 6m58.08s, kind: fault, vm: SQL03, instance: MSSQLSERVER, what: vm-at-work, component: dump, for: 1m26.116s, when: PLANNED}
 - name: the original starts again while its replica has the address, on a silent host
   variant: one restart an hour
+  reaches: restart_service, considered
   seed: 1798685626750135154
   runs_on: host
   paced: true
@@ -850,6 +906,7 @@
     - {at: 50.513s, kind: ack}
 - name: a failover is completed long after the replica was started beside a hidden original
   variant: weaker limits elsewhere
+  reaches: restart_service, considered
   seed: 1798686923648072020
   runs_on: host
   quirks: [generic-move-error, parameters-ignored, parameters-stall]
@@ -861,6 +918,7 @@
     - {at: 6m5.365s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: sql-hang}
 - name: a machine without a host is verified again while its address leads to another
   variant: many restarts allowed
+  reaches: class service, sent
   seed: 1798687611396466412
   runs_on: other
   quirks: [generic-move-error, load-of-host]
@@ -884,3 +942,39 @@
   renamed:
     vm: SQL02
     brake: failed action
+- name: all workers are busy, and only the health reports show that SQL Server works
+  variant: quick
+  reaches: exhausted workers, proposed
+  seed: 2
+  ops:
+    - {at: 1s, kind: full, vm: SQL01, instance: MSSQLSERVER, what: exhausted, for: 2m}
+- name: at_most asks for an approval of a hang, and not of the crash that follows
+  variant: modes by fault class
+  reaches: at_most holds an action back
+  seed: 2
+  ops:
+    - {at: 1s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: sql-hang}
+    - {at: 1m10s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: service-crash}
+- name: the judge expected a move of a VM that Virtual Machine Manager may move
+  variant: modes by fault class
+  reaches: at_most holds an action back
+  seed: 16413
+  starved: SQL02
+  ops:
+    - {at: 3m, kind: ack}
+- name: a guest dies, and its replica is started on a host that is not listed
+  variant: a replica on a host that is not listed
+  reaches: an unseen copy holds a restart back
+  seed: 3
+  runs_on: host
+  ops:
+    - {at: 1s, kind: fault, vm: SQL01, what: guest-crash}
+    - {at: 16s, kind: fault, vm: SQL01, what: replica-started}
+    - {at: 2m, kind: ack}
+- name: a clustered guest dies, and its replica is outside the cluster
+  variant: a replica on a host that is not listed
+  reaches: an unseen copy holds a restart back
+  seed: 3
+  ops:
+    - {at: 1s, kind: fault, vm: SQL01, what: guest-crash}
+    - {at: 2m, kind: ack}
