@@ -79,6 +79,7 @@ func generateOn(layer config.Layer, seed uint64) Schedule {
 	g.copied(seed)
 	g.young(seed)
 	g.withoutWorkers(seed)
+	g.crashesManual(seed)
 	g.limited(seed)
 	g.behindSilentHost(seed)
 	g.besideUnlisted(seed)

@@ -524,7 +524,6 @@ func (j *judge) noRelapse(i *incident.Incident, s *snapshot) {
 	again := s.shows(i.Fault)
 	switch i.Fault { // the others show themselves
 	case evidence.Service, evidence.WindowsService:
-		const processAborted = 1067 // ERROR_PROCESS_ABORTED
 		crashed := s.exit == processAborted && s.stoppedAt.IsZero()
 		again = again && crashed && s.startMode == "Auto"
 	case evidence.Host:

@@ -66,6 +66,7 @@ func aimed() []Mutant {
 		{Guard: "G8/no_witness", Name: "the guest cannot be asked", By: healthyLives, among: relayedSeeds},
 		{Guard: "witness", Name: "a relay hides another instance", By: healthyLives, among: relayedSeeds},
 		{Guard: "health report", Name: "exhausted workers as a hang", By: trueOutage, among: exhaustedSeeds},
+		{Guard: "start mode", Name: "as evidence of a stop", By: crashIsKnown, among: manualSeeds},
 		{Guard: "at_most", Name: "of a policy", By: asApproved, among: limitedSeeds},
 		{Guard: "G19/partner_unseen+G9/partner_unseen", Name: "the replica of a clustered VM", By: partnerHeard, among: unlistedSeeds},
 		{Guard: "G8+G9+G10+G12+G32", Name: "a second move for one fault", By: oneMove},

@@ -375,6 +375,7 @@ func (r *run) forGood() {
 			continue
 		}
 		r.notTakenForStopped(&i)
+		r.crashNotTakenForStop(&i)
 		if d, ok := guard.Decide(i.Verdicts); ok && !slices.Contains(lasting()[d.Guard], d.Reason) {
 			r.breaks(comesToAnEnd, "%s is %s for good because of %s %s: %s", i.ID, i.Phase, d.Guard, d.Reason, d.Detail)
 		}

@@ -82,6 +82,49 @@ func (r *run) notTakenForStopped(i *incident.Incident) {
 	}
 }
 
+const crashIsKnown Invariant = "a crash does not count as a deliberate stop because of the start mode (G31)"
+
+// manualSeeds are the schedules that get the story of crashesManual.
+var manualSeeds = seeds{every: 101, rest: 50}
+
+// manualCrashed is what a schedule reaches if crashIsKnown was judged.
+const manualCrashed = "a crash with the start mode Manual"
+
+// crashesManual crashes a SQL Server that does not start automatically.
+func (g *generator) crashesManual(seed uint64) {
+	if !manualSeeds.have(seed) {
+		return
+	}
+	g.mostlyAlone()
+	vm := g.vm()
+	instance := g.instance(vm)
+	g.add(Op{Kind: opDisable, VM: vm, Instance: instance, At: g.span(0, 3*time.Second)})
+	g.add(Op{Kind: opFault, What: model.ServiceCrash, VM: vm, Instance: instance, At: 2 * time.Second})
+}
+
+// crashNotTakenForStop judges the incident of a crashed SQL Server that Hypervigil may not start. If nothing at all was stopped in the
+// schedule, an operator must be called.
+func (r *run) crashNotTakenForStop(i *incident.Incident) {
+	v := r.Model.VM(i.VM.Name)
+	q := v.Server(i.Instance)
+	if q == nil || i.Fault != evidence.Service {
+		return
+	}
+	s := q.Service()
+	crashed := s.State == wmi.ServiceStopped && s.ExitCode == processAborted
+	nothingStopped := len(r.judge.byPerson) == 0 && len(r.judge.sent) == 0 && v.Booted.Before(epoch)
+	if !crashed || !nothingStopped || s.StartMode == "Auto" {
+		return
+	}
+	r.result.reached[manualCrashed] = true
+	if i.Deliberate {
+		r.breaks(crashIsKnown, "%s: %s", i.ID, i.Summary)
+	}
+}
+
+// processAborted is the exit code of a service whose process has died (ERROR_PROCESS_ABORTED).
+const processAborted = 1067
+
 // follower judges the start of a service that stopped after a crash of its SQL Server.
 func (j *judge) follower(e incident.Order, a incident.CommandRecord, key string) {
 	r := j.run

@@ -352,5 +352,8 @@ func Deliberate(verdicts []Verdict) (is, known bool) {
 
 // deliberate reports whether a verdict of G31 rests on evidence of a stop on purpose.
 func (v Verdict) deliberate() bool {
+	if mutantIgnores("start mode") && v.Reason == reasonStartMode {
+		return true
+	}
 	return slices.Contains([]string{"clean_stop", "disabled", "paused", "shut_down"}, v.Reason)
 }

@@ -15,7 +15,8 @@ import (
 // Identity verifies the names of a VM.
 func (f *Fake) Identity(id evidence.VM) evidence.Identity {
 	vm := f.entry(id)
-	v, guest := f.Model.VM(id.Name), f.Leads(id.Name)
+	v := f.Model.VM(id.Name)
+	guest := f.Leads(id.Name)
 	p := evidence.Identity{VM: id, At: f.Model.Now(), Baseline: map[string]evidence.Baseline{}}
 	missing := func(format string, args ...any) { p.Missing = append(p.Missing, fmt.Sprintf(format, args...)) }
 	p.Binding = evidence.Binding{At: f.Model.Now(), Group: vm.GroupName(), ServerNames: map[string]string{}, Names: evidence.NamesOf(vm)}
@@ -28,12 +29,14 @@ func (f *Fake) Identity(id evidence.VM) evidence.Identity {
 	case !f.anyNode() || !reported:
 		missing("no node reports the VM")
 	default:
-		p.Binding.VMID, p.Binding.BIOSGUID = role.ID, role.BIOSGUID
+		p.Binding.VMID = role.ID
+		p.Binding.BIOSGUID = role.BIOSGUID
 	}
 	if why := f.Deaf(id.Name); why != dial.Answered {
 		missing("the guest does not identify itself: %s", why)
 	} else {
-		p.Binding.ComputerName, p.Binding.ProductUUID = guest.Name, guest.ProductUUID
+		p.Binding.ComputerName = guest.Name
+		p.Binding.ProductUUID = guest.ProductUUID
 	}
 	if p.Binding.BIOSGUID != "" && p.Binding.ProductUUID != "" && !wmi.SameMachineID(p.Binding.BIOSGUID, p.Binding.ProductUUID) {
 		missing("the guest is another VM")
@@ -42,14 +45,19 @@ func (f *Fake) Identity(id evidence.VM) evidence.Identity {
 	for _, q := range vm.SQLServers {
 		l := f.login(id.Name, q.Instance, true, time.Minute, f.Model.Now())
 		s := guest.Service(q.ServiceName())
-		if !l.Known() || !l.Value.Up || f.Deaf(id.Name) != dial.Answered || s == nil || s.State != wmi.ServiceRunning {
+		loggedIn := l.Known() && l.Value.Up
+		seenRunning := f.Deaf(id.Name) == dial.Answered && s != nil && s.State == wmi.ServiceRunning
+		if !loggedIn || !seenRunning {
 			if !q.Found {
 				unread[q.Instance] = "SQL Server " + q.Instance + " is not healthy"
 			}
 			continue
 		}
 		base := f.baseline(guest, s)
-		base.Databases, base.StartTime, base.Clustered, base.Hadr = l.Value.Databases, l.Value.StartTime, l.Value.Clustered, l.Value.Hadr
+		base.Databases = l.Value.Databases
+		base.StartTime = l.Value.StartTime
+		base.Clustered = l.Value.Clustered
+		base.Hadr = l.Value.Hadr
 		if l.Value.Hadr {
 			base.Groups = []evidence.AvailabilityGroup{}
 		}
@@ -68,10 +76,12 @@ func (f *Fake) Identity(id evidence.VM) evidence.Identity {
 
 // replica is an availability group as one of its replicas reports it.
 func (f *Fake) replica(g *model.Availability, self string) evidence.AvailabilityGroup {
-	role, health := evidence.ReplicaSecondary, 2
+	role := evidence.ReplicaSecondary
+	health := 2
 	switch fault := g.Faults[self]; {
 	case g.State == wmi.GroupOffline || !f.Model.Serves(g.Primary):
-		role, health = evidence.ReplicaResolving, 0
+		role = evidence.ReplicaResolving
+		health = 0
 	case self == g.Primary:
 		role = evidence.ReplicaPrimary
 	case fault == model.ReplicaBehind || fault == model.ReplicaUnready:

@@ -978,3 +978,10 @@
   ops:
     - {at: 1s, kind: fault, vm: SQL01, what: guest-crash}
     - {at: 2m, kind: ack}
+- name: a SQL Server with the start mode Manual crashes
+  variant: quick
+  reaches: a crash with the start mode Manual
+  seed: 3
+  ops:
+    - {at: 1s, kind: disable, vm: SQL01, instance: MSSQLSERVER}
+    - {at: 2s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: service-crash}
