@@ -168,7 +168,8 @@ func (v *verifier) recordBaseline(ctx, lifetime context.Context, instance, servi
 	attempt := loginWithDatabases(ctx, v.machine.servers[instance], answerTimeout)
 	switch {
 	case !attempt.Known() || !attempt.Value.Up:
-		v.noteUnread(instance, "cannot log in to SQL Server %s: %s", instance, cmp.Or(attempt.Detail, string(attempt.Value.Reason), attempt.Why()))
+		why := cmp.Or(attempt.Detail, string(attempt.Value.Reason), attempt.Why())
+		v.noteUnread(instance, "cannot log in to SQL Server %s: %s", instance, why)
 		return
 	case attempt.Value.Databases == nil:
 		v.noteUnread(instance, "cannot read the databases of SQL Server %s: %s", instance, attempt.Why())

@@ -53,9 +53,13 @@ func TestAFailedClusterInstanceWasNotStoppedOnPurpose(t *testing.T) {
 	proof.Need(t)
 	spec := model.Default(model.Paper()).Sized(1, 2).GuestClustered().On(config.LayerWindows)
 	inVirtualTime(t, spec, config.Act, nil, func(v *virtual) {
-		v.prints("hypervigil preflight --config '"+v.file+"'", "0 errors")
-		v.cause(model.SQLHang, "SQL01").staysUntouched(5 * time.Minute)
+		v.prints("hypervigil preflight --config '"+v.file+"'", "No problems found")
+		failover := v.cause(model.SQLHang, "SQL01")
+		failover.staysUntouched(5 * time.Minute)
+		failover.pagedNobody()
 		crash := v.cause(model.ServiceCrash, "SQL01")
+		crash.staysUntouched(30 * time.Second)
+		v.prints("hypervigil status", "restarts or fails it over", "No action needed yet")
 		crash.staysUntouched(4 * time.Minute)
 		crash.pagedOnce("Act now")
 		for _, line := range []string{"hypervigil status", "hypervigil report", "hypervigil preflight --config '" + v.file + "'"} {
@@ -80,8 +84,8 @@ func TestAManualSQLServerCanBeStoppedOnPurposeOrCrash(t *testing.T) {
 		stop.ends()
 
 		crash := v.cause(model.ServiceCrash, "SQL01")
-		crash.staysUntouched(3 * time.Minute)
-		crash.pagedOnce(critical)
+		crash.staysUntouched(time.Minute)
+		crash.pagedOnce(critical, "blocked (start mode)")
 		v.prints("hypervigil status", "start mode Manual")
 	})
 }
@@ -114,14 +118,19 @@ func TestAStoppedNeighbourDoesNotHoldBackARecovery(t *testing.T) {
 
 func TestOneMachineInTwoEntriesGetsNoCommand(t *testing.T) {
 	proof.Need(t)
-	twice := func(v *virtual) {
-		address := v.addressOf("SQL01").String()
+	twice := func(v *virtual, _ *Options) {
+		v.flags = nil
+		byName := func(of string) string { return strings.Replace(v.lab.Address(of), "127.0.0.1", "localhost", 1) }
 		v.replaceInFile("  policies:", "  never_touch: [hv-lab/SQL01]\n  policies:")
-		v.replaceInFile("clusters:\n", "clusters:\n  - name: plant\n    runs_on: other\n    mode: act\n    reader: reader\n    operator: operator\n"+
-			"    virtual_machines:\n      - name: erp\n        policy: standard\n        guest: {address: '"+address+":5985'}\n"+
-			"        sql_servers: [{instance: MSSQLSERVER, address: '"+address+":1433', credential: sql, encrypt: mandatory}]\n")
+		v.replaceInFile("clusters:\n", `clusters:
+  - {name: plant, runs_on: other, reader: winrm-reader, guest_operator: guest-operator, winrm: https,
+     tls: {ca_file: ./ca.pem, server_name: 127.0.0.1},
+     virtual_machines: [{name: erp, policy: standard, guest: {address: '`+byName("SQL01")+`'},
+       sql_servers: [{instance: MSSQLSERVER, address: '`+byName("SQL01/MSSQLSERVER")+`', credential: sql-monitor, encrypt: strict,
+         tls: {ca_file: ./ca.pem, server_name: 127.0.0.1}}]}]}
+`)
 	}
-	firstDay(t, smallCluster(), twice, func(v *virtual) {
+	site{spec: smallCluster(), mode: config.Act, flags: twice}.play(t, func(v *virtual) {
 		v.prints("hypervigil status", "hv-lab/SQL01 in hypervigil.yml is the same machine")
 		v.prints("hypervigil preflight --config '"+v.file+"'", "lists computer SQL01 twice")
 		v.cause(model.ServiceCrash, "SQL01").staysUntouched(3 * time.Minute)

@@ -17,7 +17,7 @@ func otherAutomationGuard() Guard {
 		ID: "G11", Name: "other automation", Check: otherAutomation, ForReadiness: otherAutomationForReadiness, ByHand: otherAutomationByHand,
 		Needs: (*Input).otherAutomationNeeds,
 		Hint:  "wait for the other tool; if it does nothing, run the proposed commands yourself",
-		Means: map[string]Meaning{"failover_cluster_instance": GuestsRecover, "availability_groups": GuestsRecover},
+		Means: map[string]Meaning{"failover_cluster_instance": GuestsRecover | FailsOver, "availability_groups": GuestsRecover},
 		Problems: map[string]string{
 			"failover_cluster_instance": "SQL Server belongs to a failover cluster instance.",
 			"availability_groups":       "SQL Server belongs to availability groups.",

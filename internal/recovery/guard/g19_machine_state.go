@@ -18,7 +18,9 @@ const hostHelp = "look at Get-VM on each host; Hypervigil continues when exactly
 
 // machineState is G19.
 func machineState(in *Input, snap *evidence.Snapshot) Verdict {
-	check := config.ByLayer[func(*Input, *evidence.Snapshot) Verdict]{Cluster: clusterAndReplicaState, Host: hostState, Windows: guestAnswering}
+	check := config.ByLayer[func(*Input, *evidence.Snapshot) Verdict]{
+		Cluster: clusterAndReplicaState, Host: hostState, Windows: guestAnswering,
+	}
 	return check.For(in.RunsOn)(in, snap)
 }
 

@@ -33,7 +33,7 @@ func deliberateStopGuard() Guard {
 		Needs:    (*Input).deliberateStopNeeds,
 		Hint:     "start " + subjectInHint + " when the work on it is done",
 		Means:    map[string]Meaning{"paused": WrongPlan}, // the plan would start it, not resume it
-		Problems: map[string]string{reasonStartMode: "SQL Server or another service does not start automatically, so Hypervigil does not start it."},
+		Problems: map[string]string{reasonStartMode: "SQL Server or another service does not start automatically."},
 	}
 }
 
@@ -54,8 +54,8 @@ func deliberateStopForReadiness(in *Input) Verdict {
 	switch {
 	case in.Rung.Kind() != config.OnService:
 		return pass("%s starts no service", in.Rung)
-	case in.Identity.Baseline[in.Subject.Instance].Clustered: // its setup makes the service manual, and that must stay so
-		return pass("only the cluster inside the guests starts %s (G11)", in.Service)
+	case in.leftToGuestCluster():
+		return pass(onlyClusterStarts, in.Service)
 	case !ok || !snap.Service.Known():
 		return pass("the start mode of %s was not read", in.Service) // the check of the readings reports this failure
 	}
@@ -69,6 +69,9 @@ func deliberateStop(in *Input) Verdict {
 	if in.class().Server == ServerUntouched {
 		return pass("a %s fault is not about a stopped service", in.Subject.Fault)
 	}
+	if in.leftToGuestCluster() {
+		return pass(onlyClusterStarts, in.Service)
+	}
 	snap, ok := in.last()
 	if !ok || !snap.Service.Known() {
 		return hold(reasonUnreadable, in.retrySoon(), "%s may have been stopped on purpose: its state cannot be read", in.Service)
@@ -80,18 +83,22 @@ func deliberateStop(in *Input) Verdict {
 	}
 	// The start mode says whether Hypervigil may start the service, not why it stopped. Evidence of a deliberate stop still counts.
 	mayBeDeliberate := state.Outcome == Hold || state.deliberate()
-	if mayStart.Outcome == Refuse && mayBeDeliberate && !in.clusterMayStop(snap.Service.Value) {
+	if mayStart.Outcome == Refuse && mayBeDeliberate && !in.mayBeClustered(snap.Service.Value) {
 		return state
 	}
 	return mayStart
 }
 
-// clusterMayStop reports whether a service may be that of a failover cluster instance, which has the start mode Manual. Its cluster stops
-// it as cleanly as an operator does, also when it gives up on it.
-func (in *Input) clusterMayStop(s wmi.Service) bool {
-	base, read := in.Identity.Baseline[in.Subject.Instance]
-	standalone := read && !base.Clustered
-	return s.StartMode == "Manual" && !in.ofService() && !standalone
+const onlyClusterStarts = "only the cluster inside the guests starts %s (G11)"
+
+// leftToGuestCluster reports whether the subject is a failover cluster instance, for which G11 blocks every action. Its cluster stops it as
+// cleanly as an operator does, also when it gives up on it. Its setup makes the service manual, and that must stay so.
+func (in *Input) leftToGuestCluster() bool { return in.Identity.Baseline[in.Subject.Instance].Clustered }
+
+// mayBeClustered reports whether a SQL Server has the start mode of a failover cluster instance, and was never read.
+func (in *Input) mayBeClustered(s wmi.Service) bool {
+	_, read := in.Identity.Baseline[in.Subject.Instance]
+	return s.StartMode == "Manual" && !in.ofService() && !read
 }
 
 // serviceState is G31 without the start mode.
@@ -286,8 +293,10 @@ func (in *Input) startsAutomatically(s wmi.Service) Verdict {
 		return hold(reasonUnreadable, in.retrySoon(), "%s may be off on purpose: its start mode cannot be read", in.Service).
 			withHint("allow the reader account to read the service (%sguides/accounts.md, Services)", display.Docs)
 	}
-	return refuse(reasonStartMode, "%s is not meant to start automatically (start mode %s)", s.Name, s.StartMode).
-		withHint("to change that, run:").withCommand("%s", in.inGuest("Set-Service -Name "+display.PowerShell(s.Name)+" -StartupType Automatic"))
+	v := refuse(reasonStartMode, "%s is not meant to start automatically (start mode %s)", s.Name, s.StartMode)
+	v.Name = "start mode" // messages name the check, and "deliberate stop" would claim too much
+	return v.withHint("to change that, run:").
+		withCommand("%s", in.inGuest("Set-Service -Name "+display.PowerShell(s.Name)+" -StartupType Automatic"))
 }
 
 // inGuest is a command for an operator.

@@ -239,7 +239,7 @@ func TestTheStartModeDoesNotSayWhyAServiceStopped(t *testing.T) {
 		"manual, hung":                   {mode: "Manual", state: wmi.ServiceRunning, reason: "start_mode"},
 		"manual, no evidence":            {mode: "Manual", state: wmi.ServiceStopped, code: 1077, reason: "start_mode"},
 		"manual, stopped cleanly":        {mode: "Manual", state: wmi.ServiceStopped, events: cleanStop, reason: "clean_stop", deliberate: true},
-		"stopped cleanly by its cluster": {mode: "Manual", state: wmi.ServiceStopped, events: cleanStop, clustered: true, reason: "start_mode"},
+		"stopped cleanly by its cluster": {mode: "Manual", state: wmi.ServiceStopped, events: cleanStop, clustered: true},
 		"disabled, crashed":              {mode: "Disabled", state: wmi.ServiceStopped, code: 1067, reason: "start_mode"},
 		"disabled, never started":        {mode: "Disabled", state: wmi.ServiceStopped, code: 1077, reason: "disabled", deliberate: true},
 	} {
@@ -258,6 +258,10 @@ func TestTheStartModeDoesNotSayWhyAServiceStopped(t *testing.T) {
 		}
 		v := says(t, "G31", in)
 		deliberate, _ := guard.Deliberate([]guard.Verdict{v})
+		if c.clustered {
+			v = says(t, "G11", in)
+			c.reason = "failover_cluster_instance"
+		}
 		if v.Outcome != guard.Refuse || v.Reason != c.reason || deliberate != c.deliberate {
 			t.Errorf("%s: %+v, deliberate: %t; want the refusal %q, deliberate: %t", name, v, deliberate, c.reason, c.deliberate)
 		}

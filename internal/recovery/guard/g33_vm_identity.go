@@ -90,11 +90,12 @@ func (in *Input) instanceVerified() Verdict {
 	switch {
 	case !unread:
 	case !readBefore:
-		return refuse("unproven", "%s could not be verified: %s", in.Subject.What(), why)
+		return refuse("unproven", "instance %s could not be verified: %s", in.Subject.Instance, why)
 	case in.Now.Sub(base.At) > maxIdentityAge:
-		return refuse("proof_too_old", "%s was not verified in the last %s: %s", in.Subject.What(), display.Duration(maxIdentityAge), why)
+		return refuse("proof_too_old", "instance %s was not verified in the last %s: %s",
+			in.Subject.Instance, display.Duration(maxIdentityAge), why)
 	}
-	return pass("%s is verified", in.Subject.What())
+	return pass("the instance is verified")
 }
 
 // verifiedNames says where the proof of the machine begins.

@@ -137,7 +137,7 @@ func (g *Guard) evaluate(in *Input) Verdict {
 		v.Outcome = Refuse
 	}
 	v.Guard = g.ID
-	v.Name = cmp.Or(in.words().guardNames[g.ID], g.Name)
+	v.Name = cmp.Or(v.Name, in.words().guardNames[g.ID], g.Name)
 	if v.Stops() {
 		v.Unblock = g.hintFor(in, v)
 	}

@@ -48,6 +48,7 @@ const (
 	OnlyMode      // the action would start in mode act
 	OwnMachine    // the action would stop Hypervigil itself
 	RunsTwice     // a second copy of the VM runs, or soon will
+	FailsOver     // the cluster inside the guests usually brings this SQL Server back by itself
 )
 
 // byID has all guards, with the final check and what only a readiness check asks.

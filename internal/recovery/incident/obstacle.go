@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"slices"
 	"time"
 
 	"github.com/hypervigil/hypervigil/internal/config"
@@ -46,7 +47,10 @@ func (s *State) ServiceRecovery(id evidence.VM, service string, now time.Time) R
 	case aboutService:
 		subject.Instance = service
 	case first.Kind() == config.OnService && len(vm.SQLServers) > 0:
-		subject.Instance = vm.SQLServers[0].Instance
+		// An instance that was never read says nothing about the others; see UnverifiedServers.
+		neverRead := s.VMs.of(id).Identity.NeverRead()
+		n := slices.IndexFunc(vm.SQLServers, func(server *config.SQLServer) bool { return !slices.Contains(neverRead, server.Instance) })
+		subject.Instance = vm.SQLServers[max(0, n)].Instance
 	}
 	st := &stepper{s: *s, now: now}
 	i := &Incident{Subject: subject, Ladder: []remedy.Rung{first}, OpenedAt: now, Alert: Alert{StartsAt: now}}

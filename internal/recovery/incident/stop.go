@@ -76,7 +76,8 @@ func (st *stepper) outdateStop(i *Incident, snap *evidence.Snapshot) {
 	service := snap.Service.Value
 	// G31 is asked again only if it would pass, and it never does for a service that Hypervigil may not start.
 	crashedSince := service.StartMode != "Auto" && i.Service.StoppedWithoutError() && guard.ProcessAborted(service)
-	runWanted := notStarted || startFailed || crashedSince || guard.FailedWithCode(service)
+	failedSince := startFailed || crashedSince || guard.FailedWithCode(service)
+	runWanted := notStarted || failedSince
 	if !i.Deliberate || !runWanted {
 		return
 	}

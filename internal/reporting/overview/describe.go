@@ -31,6 +31,7 @@ func describe(s *incident.State, key causeKey, group []fault, now time.Time) Cau
 		ByHand:         first.ByHand != nil,
 		TakenOver:      first.TakenOver != nil && !first.Closed(),
 		WillAsk:        willAsk(first.Incident),
+		MayFailOver:    first.state == Blocked && mayFailOver(first.Incident, now),
 		OnlyReports:    onlyReports(first.Incident),
 		Next:           Next(first.Incident, now),
 		Back:           first.HealthyAt.UTC(),

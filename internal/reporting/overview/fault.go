@@ -143,6 +143,8 @@ func Checking(i *incident.Incident) bool {
 // NoAction says that an operator need not act. While Hypervigil confirms a fault or waits, that can change.
 func (c *Cause) NoAction() string {
 	switch {
+	case c.MayFailOver:
+		return "No action needed yet: Hypervigil calls you if that cluster does not bring it back."
 	case c.State != Confirming && c.State != Waiting:
 		return "No action needed."
 	case c.WillAsk:

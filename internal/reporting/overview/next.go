@@ -47,7 +47,7 @@ func Next(i *incident.Incident, now time.Time) Turn {
 	case incident.Proposed, incident.Escalated:
 		return Turn{Who: Operator}
 	case incident.Refused, incident.Reported:
-		if i.Deliberate || !affectsUsers(i) {
+		if i.Deliberate || !affectsUsers(i) || mayFailOver(i, now) {
 			return Turn{Who: Nobody}
 		}
 		return Turn{Who: Operator}
@@ -63,6 +63,13 @@ func Next(i *incident.Incident, now time.Time) Turn {
 		turn.Who = Operator
 	}
 	return turn
+}
+
+// mayFailOver reports whether the cluster inside the guests still has time to bring its SQL Server back.
+func mayFailOver(i *incident.Incident, now time.Time) bool {
+	class, _ := guard.ClassOf(i.Fault)
+	ofInstance := class.Server != guard.ServerUntouched
+	return ofInstance && guard.Any(i.Verdicts, guard.FailsOver) && now.Sub(turnBegan(i)) <= class.Usual
 }
 
 // turnWhileWaiting says who acts next while a safety check delays the action.

@@ -155,6 +155,8 @@ type Cause struct {
 	WillAsk bool `json:"will_ask,omitempty"`
 	// OnlyReports is set if Hypervigil will do nothing about the fault, because it may not act, and has not reported it yet.
 	OnlyReports bool `json:"only_reports,omitempty"`
+	// MayFailOver is set while the cluster inside the guests has time to bring SQL Server back.
+	MayFailOver bool `json:"may_fail_over,omitempty"`
 	Next        Turn `json:"next"`
 	// Maintenance is the ID of the one that covers all of Affected.
 	Maintenance string `json:"maintenance,omitempty"`
