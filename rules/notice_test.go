@@ -536,6 +536,8 @@ func noticeScenarios(timing Timing) []scenario {
 			own{`hypervigil_rescue_refused{cluster="hv-cl1",vm="SQL01",rung="restart_service",guard="G11",reason="availability_groups"}`: between(fault, repaired(11*minute), 1, 0)}),
 		reported("a cluster of guests does", 11*minute, minute,
 			own{`hypervigil_rescue_refused{cluster="hv-cl1",vm="SQL01",rung="restart_service",guard="G11",reason="failover_cluster_instance"}`: between(fault, repaired(11*minute), 1, 0)}),
+		reported("the replica of a clustered VM can never be seen", 11*minute, minute,
+			own{`hypervigil_rescue_refused{cluster="hv-cl1",vm="SQL01",rung="reset_vm",guard="G19",reason="partner_unseen"}`: between(fault, repaired(11*minute), 1, 0)}),
 		reported("it is on the never-touch list", 11*minute, minute,
 			own{`hypervigil_rescue_refused{cluster="hv-cl1",vm="SQL01",rung="restart_service",guard="G18",reason="never_touch"}`: between(fault, repaired(11*minute), 1, 0)}),
 		reported("the account may not act, but the site only observes", 11*minute, minute,

@@ -20,6 +20,11 @@ type Activity struct {
 	Backups []string `json:"backups,omitempty"`
 }
 
+// Replicated reports whether the VM takes part in Hyper-V Replica.
+func (a Activity) Replicated() bool {
+	return slices.ContainsFunc(a.Replica, func(state uint16) bool { return state != ReplicationDisabled })
+}
+
 // jobRuns reports whether the object is a job that is running.
 func (f *fields) jobRuns() bool {
 	state := JobState(must(f, f.object.Uint16, "JobState"))

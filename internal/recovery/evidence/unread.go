@@ -27,7 +27,7 @@ func (i Identity) WithUnread(unread map[string]string) Identity {
 
 // Keeping adds the last healthy state of some instances that the proof could not read. That state must be of the same machine and address.
 func (i Identity) Keeping(before Identity, instances []string) Identity {
-	if before.Binding.Machine() != i.Binding.Machine() {
+	if !before.Binding.SameMachine(i.Binding) {
 		return i
 	}
 	for _, instance := range instances {
@@ -52,7 +52,7 @@ func with[V any](m map[string]V, key string, value V) map[string]V {
 	return out
 }
 
-// NeverRead lists the instances of Unread without a healthy state.
+// NeverRead lists the instances of Unread without a healthy state: none was read, or it was too old to keep.
 func (i Identity) NeverRead() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(i.Unread)), func(instance string) bool {
 		_, known := i.Baseline[instance]

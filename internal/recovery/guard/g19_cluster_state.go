@@ -41,7 +41,7 @@ func clusterStateGuard() Guard {
 
 func (in *Input) clusterStateNeeds() []evidence.Field {
 	list := []evidence.Field{evidence.FieldViews, evidence.FieldGuest, evidence.FieldHost}
-	list = addIf(list, in.endsGuest(), evidence.FieldActivity)
+	list = addIf(list, in.bootsGuest(), evidence.FieldActivity)
 	list = addIf(list, in.mayHideCopy(), evidence.FieldGuestHost)
 	return addIf(list, in.moving(), evidence.FieldPlacement)
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/hypervigil/hypervigil/internal/clients/wmi"
 	"github.com/hypervigil/hypervigil/internal/platform/display"
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
+	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 )
 
 // An original does not know that its replica was failed over. So a replicated VM is restarted without approval only if its other copy was
@@ -48,16 +49,22 @@ func (in *Input) otherCopiesRest(snap *evidence.Snapshot, owner string) Verdict 
 }
 
 // clusterAndReplicaState is G19 in a cluster. The other copy of a clustered VM is never seen, because a cluster does not replicate to
-// itself. G35 waits if the host does not say whether the VM is replicated.
+// itself. A lost host cannot say whether its VM is replicated, so the last answer counts then.
 func clusterAndReplicaState(in *Input, snap *evidence.Snapshot) Verdict {
 	state := clusterState(in, snap)
-	replicates := func(state uint16) bool { return state != wmi.ReplicationDisabled }
-	if !in.endsGuest() || !slices.ContainsFunc(snap.Activity.Value.Replica, replicates) {
+	replicated := in.WasReplicated
+	if snap.Activity.Known() {
+		replicated = snap.Activity.Value.Replicated()
+	}
+	if !in.bootsGuest() || !replicated {
 		return state
 	}
 	unseen := in.otherCopyMayRun(reasonPartnerUnseen, "the VM is replicated, and its other copy may run outside the cluster")
 	return mostRestrictive(unseen, state)
 }
+
+// bootsGuest reports whether the rung restarts the VM, or starts it.
+func (in *Input) bootsGuest() bool { return in.endsGuest() || in.Rung == remedy.StartGroup }
 
 // otherCopyMayRun asks for an approval, or for a confirmation of an action by hand.
 func (in *Input) otherCopyMayRun(reason, format string, args ...any) Verdict {

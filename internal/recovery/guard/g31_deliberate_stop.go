@@ -93,7 +93,9 @@ const onlyClusterStarts = "only the cluster inside the guests starts %s (G11)"
 
 // leftToGuestCluster reports whether the subject is a failover cluster instance, for which G11 blocks every action. Its cluster stops it as
 // cleanly as an operator does, also when it gives up on it. Its setup makes the service manual, and that must stay so.
-func (in *Input) leftToGuestCluster() bool { return in.Identity.Baseline[in.Subject.Instance].Clustered }
+func (in *Input) leftToGuestCluster() bool {
+	return in.Identity.Baseline[in.Subject.Instance].Clustered
+}
 
 // mayBeClustered reports whether a SQL Server has the start mode of a failover cluster instance, and was never read.
 func (in *Input) mayBeClustered(s wmi.Service) bool {

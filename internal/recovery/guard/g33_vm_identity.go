@@ -11,8 +11,8 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/evidence"
 )
 
-// maxIdentityAge is how old the proof of a binding may be (G33).
-const maxIdentityAge = 24 * time.Hour
+// MaxIdentityAge is how old the proof of a binding may be (G33).
+const MaxIdentityAge = 24 * time.Hour
 
 func vmIdentityGuard() Guard {
 	return Guard{
@@ -50,8 +50,8 @@ func vmIdentity(in *Input) Verdict {
 	if len(in.Identity.Missing) > 0 {
 		return refuse("unproven", "the VM could not be verified: %s", strings.Join(in.Identity.Missing, "; "))
 	}
-	if d := in.Now.Sub(in.Identity.At); d > maxIdentityAge {
-		return refuse("proof_too_old", "the VM was last verified %s ago (limit %s)", display.Duration(d), display.Duration(maxIdentityAge))
+	if d := in.Now.Sub(in.Identity.At); d > MaxIdentityAge {
+		return refuse("proof_too_old", "the VM was last verified %s ago (limit %s)", display.Duration(d), display.Duration(MaxIdentityAge))
 	}
 	if v := in.instanceVerified(); v.Stops() {
 		return v
@@ -91,9 +91,9 @@ func (in *Input) instanceVerified() Verdict {
 	case !unread:
 	case !readBefore:
 		return refuse("unproven", "instance %s could not be verified: %s", in.Subject.Instance, why)
-	case in.Now.Sub(base.At) > maxIdentityAge:
+	case in.Now.Sub(base.At) > MaxIdentityAge:
 		return refuse("proof_too_old", "instance %s was not verified in the last %s: %s",
-			in.Subject.Instance, display.Duration(maxIdentityAge), why)
+			in.Subject.Instance, display.Duration(MaxIdentityAge), why)
 	}
 	return pass("the instance is verified")
 }

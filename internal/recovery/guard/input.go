@@ -67,6 +67,8 @@ type Input struct {
 	// VMStats is what the background sampler last read of the VM; Instances are all its instances in the inventory.
 	VMStats   evidence.VMStats
 	Instances []string
+	// WasReplicated says that its host last reported a relationship of Hyper-V Replica.
+	WasReplicated bool
 	// Owners is the group's owner history, oldest first; Info are the cluster's settings in the newest sample.
 	Owners []Ownership
 	Info   wmi.Info

@@ -223,6 +223,7 @@ func TestAReplicatedVMOfAClusterIsRestartedOnlyWithApproval(t *testing.T) {
 		reason string
 	}{
 		"a reset":                {remedy.ResetVM, []uint16{replicating}, "partner_unseen"},
+		"a start of the role":    {remedy.StartGroup, []uint16{replicating}, "partner_unseen"},
 		"replication is off":     {remedy.ResetVM, []uint16{wmi.ReplicationDisabled}, ""},
 		"there is no replica":    {remedy.ResetVM, nil, ""},
 		"a start of the service": {remedy.RestartService, []uint16{replicating}, ""},
@@ -232,6 +233,19 @@ func TestAReplicatedVMOfAClusterIsRestartedOnlyWithApproval(t *testing.T) {
 		each(func(r *evidence.Snapshot) { r.Activity = known(wmi.Activity{Replica: c.states}) })(&in)
 		if v := says(t, "G19", in); v.Reason != c.reason || v.Stops() != (v.Outcome == guard.Propose) {
 			t.Errorf("%s: %+v, want the reason %q", name, v, c.reason)
+		}
+	}
+}
+
+func TestTheLastAnswerAboutReplicationCountsForALostHost(t *testing.T) {
+	t.Parallel()
+	for _, replicated := range []bool{false, true} {
+		in := passing()
+		in.Rung = remedy.StartGroup
+		in.WasReplicated = replicated
+		each(func(r *evidence.Snapshot) { r.Activity = lost[wmi.Activity](dial.TCPTimeout) })(&in)
+		if v := says(t, "G19", in); (v.Reason == "partner_unseen") != replicated {
+			t.Errorf("replicated: %t, but %+v", replicated, v)
 		}
 	}
 }

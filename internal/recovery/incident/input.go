@@ -66,6 +66,7 @@ func (st *stepper) input(i *Incident) *guard.Input {
 	in.MaintainedNodes = st.s.maintainedNodes(i.Cluster, st.now)
 	in.RoleMates = st.s.roleMates(i.VM)
 	in.ListedID = vm.ID
+	in.WasReplicated = known.Replicated
 	in.Twin, _ = st.s.twinOf(i.VM)
 	in.Found = vm.OnlyObserved(i.Instance) && !mutantIgnores("found")
 	in.FollowsRenames = st.s.Config.Cluster(i.Cluster).Discovery != nil

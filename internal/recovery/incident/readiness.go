@@ -187,9 +187,21 @@ func (st *stepper) readinessChecked(e ReadinessChecked) {
 	readiness.manual = st.manualActions(e.VM, vm, e.Snapshots)
 	known.Readiness = readiness
 	st.setVM(e.VM, known)
+	st.noteReplicated(e.VM, e.Snapshots)
 	if c, ok := st.s.Clusters[e.VM.Cluster]; ok {
 		c.Seen = c.Seen.checked(e.Snapshots)
 		st.setCluster(e.VM.Cluster, c)
+	}
+}
+
+// noteReplicated stores whether a VM is replicated, if that has changed.
+func (st *stepper) noteReplicated(id evidence.VM, snapshots []evidence.Snapshot) {
+	vm := *st.s.VMs.of(id)
+	for _, snap := range snapshots {
+		if snap.Activity.Known() && snap.Activity.Value.Replicated() != vm.Replicated {
+			vm.Replicated = !vm.Replicated
+			st.storeVM(id, vm)
+		}
 	}
 }
 

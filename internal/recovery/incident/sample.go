@@ -213,8 +213,8 @@ func keepGroups(before, newest map[string]evidence.Baseline) map[string]evidence
 	return kept
 }
 
-// mayBeUnread lists the instances whose last healthy state a new proof keeps if they do not answer: the found ones, and the listed ones if
-// the old proof had no contradiction. G11 needs to know of every instance in the VM whether it belongs to a cluster.
+// mayBeUnread lists the instances whose last healthy state a new proof keeps if they do not answer: the found ones, and the listed ones
+// that a complete proof has read lately. G11 needs to know of every instance in the VM whether it belongs to a cluster.
 func (s *State) mayBeUnread(before, newest evidence.Identity) (instances []string) {
 	vm, listed := s.inventory(newest.VM)
 	if !listed {
@@ -222,7 +222,8 @@ func (s *State) mayBeUnread(before, newest evidence.Identity) (instances []strin
 	}
 	for _, server := range vm.SQLServers {
 		_, unread := newest.Unread[server.Instance]
-		if server.Found || (unread && before.Complete()) {
+		verified := before.Complete() && newest.At.Sub(before.Baseline[server.Instance].At) <= guard.MaxIdentityAge
+		if server.Found || (unread && verified) {
 			instances = append(instances, server.Instance)
 		}
 	}

@@ -244,7 +244,7 @@ func (s State) Unverified() (missing []string) {
 	return missing
 }
 
-// UnverifiedServers lists the SQL Servers that were never read, although their VM is verified. Each has the reason.
+// UnverifiedServers lists the SQL Servers that were not read lately, although their VM is verified. Each has the reason.
 func (s State) UnverifiedServers() (missing []string) {
 	for id, vm := range s.Listed() {
 		for _, instance := range vm.Identity.NeverRead() {

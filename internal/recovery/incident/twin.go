@@ -23,13 +23,16 @@ func (s *State) twinOf(id evidence.VM) (evidence.VM, bool) {
 }
 
 // leadsTo reports whether the listed addresses of a VM lead to a machine. Its proof need not be complete, because a VM in never_touch may
-// lack the rights for that. A VM that discovery has found gets no command and has no limits, so it does not count.
+// lack the rights for that. A VM that discovery has found gets no command, so it counts only if never_touch names it.
 func (s *State) leadsTo(id evidence.VM, machine evidence.Binding) bool {
 	vm, listed := s.inventory(id)
-	if !listed || vm.Found {
+	if !listed {
 		return false
 	}
 	proof := &s.VMs.of(id).Identity
+	if vm.Found && !s.Config.NeverTouch(id.Cluster, vm, proof.Binding.IDs()...) {
+		return false
+	}
 	current := proof.Binding.Names.Guest == vm.Guest.Address
 	return current && len(proof.Differs) == 0 && proof.Binding.SameMachine(machine)
 }

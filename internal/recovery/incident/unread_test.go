@@ -49,13 +49,16 @@ func TestAnUnreadInstanceKeepsItsProofForADayAtOneAddress(t *testing.T) {
 	t.Parallel()
 	id := evidence.VM{Cluster: clusterName, Name: "SQL01"}
 	for name, c := range map[string]struct {
-		age    time.Duration
-		moved  bool
-		reason string
+		age     time.Duration
+		moved   bool
+		rebuilt bool
+		reason  string
 	}{
-		"it has just crashed":    {age: time.Minute},
-		"it was read 2 days ago": {age: 48 * time.Hour, reason: "proof_too_old"},
-		"it has a new address":   {age: time.Minute, moved: true, reason: "unproven"},
+		"it has just crashed":     {age: time.Minute},
+		"it was read 2 days ago":  {age: 48 * time.Hour, reason: "unproven"},
+		"its day ends meanwhile":  {age: 24 * time.Hour, reason: "proof_too_old"},
+		"the machine was rebuilt": {age: time.Minute, rebuilt: true, reason: "unproven"},
+		"it has a new address":    {age: time.Minute, moved: true, reason: "unproven"},
 	} {
 		w := newHarness(t, actPolicy, "SALES")
 		w.warm()
@@ -63,6 +66,9 @@ func TestAnUnreadInstanceKeepsItsProofForADayAtOneAddress(t *testing.T) {
 		base := old.Baseline["MSSQLSERVER"]
 		base.At = w.now.Add(-c.age)
 		old.Baseline["MSSQLSERVER"] = base
+		if c.rebuilt {
+			old.Binding.ProductUUID = "0A1B2C3D-0000-4000-8000-00000000FFFF"
+		}
 		if c.moved {
 			old.Binding.Names.Servers["MSSQLSERVER"] = "elsewhere:1433"
 		}
