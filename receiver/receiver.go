@@ -286,7 +286,7 @@ func (r *Receiver) loadAndApply() (cfg *config.Config, changed bool, err error) 
 		return nil, false, err
 	}
 	changed = !cfg.Same(r.configuration())
-	var result reload.Result
+	result := reload.Result{Warnings: cfg.WaiverWarnings()}
 	if changed {
 		result = r.describeReload(cfg)
 		if err := r.replace(cfg); err != nil {

@@ -47,7 +47,8 @@ func (r *Receiver) describeReload(next *config.Config) reload.Result {
 	// A new mode can make an old warning matter: too few controls prevent every action.
 	if !policyModeChanged(old, next) && !clusterModeChanged(old, next) {
 		known := old.Warnings()
-		warnings = slices.DeleteFunc(warnings, func(warning string) bool { return slices.Contains(known, warning) })
+		waivers := next.WaiverWarnings() // each reload names them
+		warnings = slices.DeleteFunc(warnings, func(w string) bool { return slices.Contains(known, w) && !slices.Contains(waivers, w) })
 	}
 	warnings = append(warnings, stillObserved(old, next)...)
 	if !next.Standalone {

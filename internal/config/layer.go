@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 )
 
@@ -120,29 +119,6 @@ func (p *Policy) On(layer Layer) *Policy {
 
 // ListsAct reports whether the file itself gives a rung the mode act, as in rungs: {restart_service: act}.
 func (p *Policy) ListsAct(rung string) bool { return p.Rungs[rung] == Act }
-
-// sharedConsentWarnings warns if the consent that a machine without a host needs (G35) also waives approvals for VMs of Hyper-V.
-func (c *Config) sharedConsentWarnings() (list []string) {
-	withHost := map[string]bool{} // by policy
-	withoutHost := map[string]bool{}
-	for _, cl := range c.Clusters {
-		for _, vm := range cl.VirtualMachines {
-			if vm.RunsOn.Has(LayerHost) {
-				withHost[vm.Policy] = true
-			} else {
-				withoutHost[vm.Policy] = true
-			}
-		}
-	}
-	for name, p := range byName(c.Receiver.Policies) {
-		shared := withHost[name] && withoutHost[name]
-		if shared && p.Mode == Act && p.ListsAct(RungRestartService) {
-			list = append(list, fmt.Sprintf(`receiver.policies.%s.rungs: "restart_service: act" also waives the approval of a long rollback `+
-				`(G36) for the VMs of Hyper-V; give the machines with "runs_on: other" a policy of their own`, name))
-		}
-	}
-	return list
-}
 
 // HighestLayer returns the highest layer that an entry has. What needs a higher one does not exist for this file.
 func (c *Config) HighestLayer() Layer {

@@ -94,18 +94,27 @@ func TestFieldsOfAMissingLayerAreRefused(t *testing.T) {
 	}
 }
 
-func TestAConsentThatLayersShareIsAWarning(t *testing.T) {
+func TestEachWaiverIsAWarning(t *testing.T) {
 	t.Parallel()
-	const consent = "mode: act, rungs: {restart_service: act}"
-	shared := strings.Replace(threeLayers, "standard: {", "standard: {"+consent+", ", 1)
-	apart := strings.NewReplacer("policies: {", "policies: {own: {"+consent+"}, ", "name: D,", "name: D, policy: own,").Replace(threeLayers)
-	for text, want := range map[string]bool{shared: true, apart: false} {
-		c, err := config.Parse("hypervigil.yml", []byte(text))
+	const rollback, update = "a long rollback (G36)", "a Windows update (G32) and a long rollback (G36)"
+	for _, c := range []struct{ vm, policy, want string }{
+		{"A", "mode: act, rungs: {restart_service: act}", rollback},
+		{"D", "mode: act, rungs: {restart_service: act}", rollback},
+		{"A", "mode: act, rungs: {reset_vm: act}", update},
+		{"A", "mode: act, rungs: {white_paper: act}, ladders: {hang: [white_paper]}", update},
+		{"A", "mode: propose, rungs: {restart_service: act, reset_vm: act}", ""},
+		{"A", "mode: act, rungs: {live_migrate: act, start_group: act, reset_vm: propose}", ""},
+		{"A", "mode: act, rungs: {white_paper: act}", ""}, // no ladder has it
+		{"D", "mode: act, rungs: {reset_vm: act}", ""},    // the machine has no host
+	} {
+		edit := strings.NewReplacer("policies: {", "policies: {own: {"+c.policy+"}, ", "{name: "+c.vm, "{policy: own, name: "+c.vm)
+		cfg, err := config.Parse("hypervigil.yml", []byte(edit.Replace(threeLayers)))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Join(c.Warnings(), "\n"); strings.Contains(got, "G36") != want {
-			t.Errorf("Warnings() = %s; want one about G36: %t", got, want)
+		_, waived, _ := strings.Cut(strings.Join(cfg.Warnings(), "\n"), "waives the approval for ")
+		if got, _, _ := strings.Cut(waived, ";"); got != c.want {
+			t.Errorf("%s with {%s} waives %q, want %q", c.vm, c.policy, got, c.want)
 		}
 	}
 }

@@ -35,6 +35,26 @@ func (p *Policy) Ladder(fault string) []string {
 	return p.Ladders[fault]
 }
 
+// AllowedRungs returns the rungs that may be proposed or run on a VM, each with its highest mode against any fault. It ignores limits that
+// are weaker than their defaults, because only a reading shows whether they apply.
+func (c *Config) AllowedRungs(cl *Cluster, vm *VirtualMachine) map[string]Mode {
+	if vm.Found || c.NeverTouch(cl.Name, vm) {
+		return nil
+	}
+	allowed := map[string]Mode{}
+	p := c.Policy(vm)
+	for _, fault := range FaultClasses() {
+		for _, rung := range p.Ladder(fault) {
+			mode := p.ModeFor(fault, rung).AtMost(cl.Mode)
+			applies := vm.CanHave(fault) && mode != Observe
+			if applies && allowed[rung] != Act {
+				allowed[rung] = mode
+			}
+		}
+	}
+	return allowed
+}
+
 // internalLevels are the allowed values of InternalLevel: 0, and the levels of FailureConditionLevel that react to component errors
 // (learn.microsoft.com, "Failover policy for failover cluster instances"). Levels 1 and 2 are the fault classes service and hang.
 func internalLevels() []int { return []int{0, 3, 4, 5} }

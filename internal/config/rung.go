@@ -79,6 +79,8 @@ type Rung struct {
 	After []string
 	// Named rungs are only proposed unless the rungs of a policy list them (guard G23).
 	Named bool
+	// Gentle rungs end no SQL Server and no guest, so they need no approval that a policy could waive (guards G32 and G36).
+	Gentle bool
 }
 
 // whyNotFor returns the reason why a ladder of this fault class must not contain the rung. Call it only for a class that is not in
@@ -126,8 +128,8 @@ var knownRungs = []Rung{
 	{Name: RungShutdownRestart, Kind: OnVM, Layer: LayerHost, Faults: []string{"service", "hang", "internal"}},
 	{Name: RungNMIRestart, Kind: OnVM, Layer: LayerHost, Faults: []string{"hang", "guest"}},
 	{Name: RungResetVM, Kind: OnVM, Layer: LayerHost, Faults: []string{"service", "hang", "guest"}},
-	{Name: RungLiveMigrate, Kind: OnNode, Layer: LayerCluster, Faults: []string{"resource", "network"}, Named: true},
-	{Name: RungMoveSave, Kind: OnNode, Layer: LayerCluster, Faults: []string{"network"}, Named: true},
+	{Name: RungLiveMigrate, Kind: OnNode, Layer: LayerCluster, Faults: []string{"resource", "network"}, Named: true, Gentle: true},
+	{Name: RungMoveSave, Kind: OnNode, Layer: LayerCluster, Faults: []string{"network"}, Named: true, Gentle: true},
 	{
 		Name: RungMoveShutdown, Kind: OnNode, Layer: LayerCluster, Faults: []string{"network", "guest", "hang", "service"}, Named: true,
 		After: []string{"guest", "hang", "service"},
@@ -137,7 +139,7 @@ var knownRungs = []Rung{
 		After: []string{"guest", "hang", "service"},
 	},
 	{Name: RungWhitePaper, Kind: OnNode, Layer: LayerCluster, Also: OnVM, Faults: []string{"service", "hang", "guest"}, Named: true},
-	{Name: RungStartGroup, Kind: OnVM, Layer: LayerCluster, Faults: []string{"host"}},
+	{Name: RungStartGroup, Kind: OnVM, Layer: LayerCluster, Faults: []string{"host"}, Gentle: true},
 }
 
 // KnownRungs lists every rung. Callers must not modify the slices inside.

@@ -144,7 +144,7 @@ func (c *Config) ineffectiveSettingWarnings() (list []string) {
 				"has no effect, because the ladder of the fault class internal is empty", name))
 		}
 	}
-	return slices.Concat(list, c.Unnotified(), c.serviceWarnings(), c.neverTouchWarnings(), c.sharedConsentWarnings())
+	return slices.Concat(list, c.Unnotified(), c.serviceWarnings(), c.neverTouchWarnings(), c.WaiverWarnings())
 }
 
 // shortestToken is how long a token should be, so that it cannot be guessed. Neither the console nor the webhook limits attempts, because

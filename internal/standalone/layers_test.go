@@ -84,17 +84,48 @@ func TestLayersOtherMachineHangs(t *testing.T) {
 			hang := v.cause(model.SQLHang, name)
 			hang.staysUntouched(3 * time.Minute)
 			hang.pagedOnce(critical, "waits for your approval")
+			_, explained := v.command("hypervigil explain --all " + name)
+			contains(v.t, explained, advised)
 			v.cause(model.PowerLoss, name).staysUntouched(time.Minute)
 			if _, out := v.command("hypervigil explain " + name); strings.Contains(out, "Stop-Process") {
 				v.t.Errorf("explain offers a plan for a machine without power: %s", out)
 			}
 		})
-		allow := func(v *virtual) { v.replaceInFile("{mode: act}", "{mode: act, rungs: {restart_service: act}}") }
+		allow := func(v *virtual) { v.replaceInFile("{mode: act}", advised) }
 		withoutCluster(t, spec, allow, func(v *virtual) {
 			hang := v.cause(model.SQLHang, name)
 			hang.isHealed(hangGoal)
 			hang.pagedNobody()
 		})
+	})
+}
+
+// advised is the policy that lets Hypervigil end a hung SQL Server on a machine without a host.
+const advised = "{mode: propose, rungs: {restart_service: act}}"
+
+func TestLayersOnlyANamedWaiverAcceptsALongRollback(t *testing.T) {
+	proof.Need(t)
+	const waiver = "waives the approval for a long rollback (G36)"
+	allow := func(v *virtual) {
+		v.replaceInFile("  policies:", "  approvers: [{name: ada, token_file: ./ada.token}]\n  policies:")
+		v.replaceInFile("{mode: act}", advised)
+	}
+	firstDay(t, model.Single(model.Paper()), allow, func(v *virtual) {
+		page := "/vms/" + must(config.Load(v.file)).Clusters[0].Name + "/MES01"
+		v.cause(model.SQLTransaction, "MES01")
+		time.Sleep(30 * time.Second)
+		hang := v.cause(model.SQLHang, "MES01")
+		hang.staysUntouched(3 * time.Minute)
+		hang.pagedOnce("waits for your approval")
+		if strings.Contains(v.get(page)+v.succeeds("hypervigil reload"), "waives") {
+			v.t.Error("a waiver is named where none applies")
+		}
+
+		v.replaceInFile("{mode: propose, ", "{mode: act, ")
+		contains(v.t, v.succeeds("hypervigil reload"), waiver)
+		contains(v.t, v.succeeds("hypervigil reload"), "Nothing has changed", waiver)
+		contains(v.t, v.get(page), waiver)
+		v.within(2*time.Minute, "the released meaning holds", func() bool { return len(hang.commands()) > 0 })
 	})
 }
 

@@ -50,5 +50,5 @@ type Result struct {
 	Refused  string   `json:"refused,omitempty"` // why the old configuration stays in use
 	Changes  []string `json:"changes,omitempty"`
 	Notes    []string `json:"notes,omitempty"`    // what the reload did not reach
-	Warnings []string `json:"warnings,omitempty"` // only those that are new
+	Warnings []string `json:"warnings,omitempty"` // those that are new, and each waiver
 }

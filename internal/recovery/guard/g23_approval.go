@@ -53,6 +53,9 @@ func approval(in *Input) Verdict {
 		}
 	}
 	if len(toApprove) == 0 && in.Rejected == "" {
+		if len(in.Proposed) > 0 {
+			return pass("the policy waives the approval, because it has the mode act and lists %s in its rungs", in.Rung)
+		}
 		return pass("no approval is needed")
 	}
 	why := in.whyApproval()
@@ -118,12 +121,8 @@ func (in *Input) approve(plan string) Hint {
 // ShortPlan is the beginning of a plan's hash, which is enough for hypervigilctl approve.
 func ShortPlan(hash string) string { return hash[:min(len(hash), 12)] }
 
-// approvedByPolicy reports whether the policy has approved a verdict permanently: a policy of mode act that also names the rung in its
-// rungs accepts the risks of G32 and G36. In any other policy a rung's own mode only says how far the rung may go.
+// approvedByPolicy reports whether the policy has approved a verdict permanently.
 func (in *Input) approvedByPolicy(v Verdict) bool {
 	acceptableRisk := v.Guard == "G32" || v.Guard == "G36" // an update in the guest, or a long rollback
-	if !acceptableRisk {
-		return false
-	}
-	return in.Policy.Mode == config.Act && in.Policy.ListsAct(string(in.Rung))
+	return acceptableRisk && in.Policy.Waives(string(in.Rung))
 }

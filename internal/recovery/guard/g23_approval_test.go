@@ -1,6 +1,7 @@
 package guard_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -168,10 +169,24 @@ func TestThePolicyThatNamesTheRungHasAnswered(t *testing.T) {
 		})
 		for _, g := range guard.All() {
 			if g.ID == "G23" {
-				if v := g.Check(&in); v.Outcome != tt.want {
+				v := g.Check(&in)
+				if v.Outcome != tt.want {
 					t.Errorf("%s: G23 = %s %s, want %s", name, v.Outcome, v.Reason, tt.want)
 				}
+				if v.Outcome == guard.Pass && !strings.Contains(v.Detail, "waives") {
+					t.Errorf("%s: G23 says %q, want the waiver", name, v.Detail)
+				}
 			}
+		}
+	}
+}
+
+// The warnings of a file and the advice of a report rely on Gentle.
+func TestOnlyARungThatEndsNothingIsGentle(t *testing.T) {
+	t.Parallel()
+	for _, rung := range config.KnownRungs() {
+		if ends := remedy.Rung(rung.Name).Kills(evidence.Hang); rung.Gentle == ends {
+			t.Errorf("%s: Gentle is %t, and Kills is %t", rung.Name, rung.Gentle, ends)
 		}
 	}
 }

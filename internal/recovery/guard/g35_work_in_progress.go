@@ -66,8 +66,8 @@ func workOrStalledStorage(in *Input, snap *evidence.Snapshot) Verdict {
 		return work
 	}
 	storage := propose("storage_unknown", "stalled storage would look the same, and no Hyper-V host reports on this machine").
-		withHint("check its disks, and approve the action. To allow it always, give the machine a policy of its own with "+
-			"rungs: {%s: act}. In mode act, that also accepts a long rollback (G36)", in.Rung)
+		withHint("check its disks, and approve the action. To allow it always, give the machine a policy of its own: "+
+			"{mode: propose, rungs: {%s: act}}. Hypervigil then still asks before a long rollback", in.Rung)
 	return mostRestrictive(work, storage)
 }
 

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -59,6 +60,15 @@ func (s Summary) Readiness(state *incident.State, id evidence.VM) Readiness {
 		all.Actions = append(all.Actions, action)
 	}
 	return all
+}
+
+// Waivers says which approvals the policy of a VM waives.
+func Waivers(cfg *config.Config, id evidence.VM) (sentences []string) {
+	for _, w := range cfg.Waivers(cfg.Cluster(id.Cluster), cfg.VirtualMachine(id.Cluster, id.Name)) {
+		sentences = append(sentences, fmt.Sprintf("The policy %s waives the approval for %s, because it has the mode act and lists %s in its "+
+			"rungs. With the mode propose, Hypervigil would ask.", w.Policy, w.Risks(), w.Rung))
+	}
+	return sentences
 }
 
 // incidentTimes says whether a subject has an incident that needs attention, and when its last incident ended.

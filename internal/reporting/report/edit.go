@@ -155,12 +155,27 @@ func (e *edit) tryRaise(u use) {
 	}
 	trial := e.changed.clone()
 	trial.raise(u, r.to)
+	newlyActs := below(e.changed.of(u), config.Act) && trial.of(u) == config.Act
+	if newlyActs && trial.policies[u.vm.Policy].Waives(u.rung) {
+		e.keepApprovals(trial, u.vm.Policy)
+	}
 	e.limit(trial)
 	lowered := e.usesWhere(func(other use) bool { return below(trial.of(other), e.least(other)) })
 	e.tried[r] = lowered
 	if len(lowered) == 0 {
 		e.changed = trial
 	}
+}
+
+// keepApprovals gives a policy of mode act the mode propose, so that it waives nothing. Each allowed action gets its own entry.
+func (e *edit) keepApprovals(m modes, policy string) {
+	p := m.policies[policy]
+	for _, u := range e.usesWhere(func(u use) bool { return u.vm.Policy == policy }) {
+		if p.ModeOf(u.rung) == config.Act {
+			p.Rungs[u.rung] = config.Act
+		}
+	}
+	p.Mode = config.Propose
 }
 
 func (e *edit) usesWhere(holds func(use) bool) []use {

@@ -31,11 +31,28 @@ func (e *edit) policyLines() string {
 	lines := ""
 	for _, name := range slices.Sorted(maps.Keys(e.changed.policies)) {
 		today := e.today.policies[name]
+		changed := e.changed.policies[name]
 		covered := e.usesWhere(func(u use) bool { return u.vm.Policy == name })
-		heading := fmt.Sprintf("    %q: # for %s\n      mode: %s # as today\n", name, machinesOf(covered), today.Mode)
-		lines += section(heading, rungLines(today, e.changed.policies[name])+e.atMostLines(name))
+		heading := fmt.Sprintf("    %q: # for %s\n", name, machinesOf(covered))
+		mode := fmt.Sprintf("      mode: %s # %s\n", changed.Mode, aboutMode(today, changed))
+		entries := rungLines(today, changed) + e.atMostLines(name)
+		if entries != "" || changed.Mode != today.Mode {
+			lines += heading + mode + entries
+		}
 	}
 	return section("receiver:\n  policies:\n", lines)
+}
+
+func aboutMode(today, changed *config.Policy) string {
+	const why = "with act, rungs would also accept a long rollback (G36)"
+	raised := config.Policy{Mode: config.Act, Rungs: changed.Rungs}
+	switch {
+	case changed.Mode != today.Mode:
+		return "instead of act; " + why
+	case changed.Mode != config.Act && slices.ContainsFunc(config.Rungs(), raised.Waives):
+		return "as today; " + why
+	}
+	return "as today"
 }
 
 func rungLines(today, changed *config.Policy) string {
@@ -99,8 +116,7 @@ func section(heading, lines string) string {
 }
 
 // comments say what the lines cannot do, and what else they do.
-func (e *edit) comments(advice []Advice) string {
-	lines := e.waiverComments()
+func (e *edit) comments(advice []Advice) (lines string) {
 	var excluded []use
 	for _, a := range advice {
 		lines += e.shortfallComments(&a)
@@ -118,23 +134,6 @@ func (e *edit) comments(advice []Advice) string {
 		names := machinesOf(excluded)
 		lines += "# No line allows the action on " + names + ". List each in hypervigil.yml, with a policy that has the action in its ladder.\n"
 		lines += "# The policy " + config.ObservedPolicy + " is never changed.\n"
-	}
-	return lines
-}
-
-// waiverComments name the approvals that a newly allowed action skips, because a policy of mode act lists it in rungs.
-func (e *edit) waiverComments() (lines string) {
-	for _, rung := range config.Rungs() {
-		waived := e.usesWhere(func(u use) bool {
-			p := e.changed.policies[u.vm.Policy]
-			consents := u.rung == rung && p.Mode == config.Act && p.ListsAct(rung)
-			newlyActs := e.raises(u) && e.changed.of(u) == config.Act
-			return consents && newlyActs && !u.fault.OfService()
-		})
-		if len(waived) > 0 {
-			lines += fmt.Sprintf("# On %s, \"%s: act\" also waives the approvals for a Windows update (G32) and a long rollback (G36).\n",
-				machinesOf(waived), rung)
-		}
 	}
 	return lines
 }
@@ -162,7 +161,7 @@ func (e *edit) shortfallComments(a *Advice) (lines string) {
 	if len(asking) > 0 {
 		lines += fmt.Sprintf("# %s: Hypervigil still asks for %s. With \"runs_on: other\", stalled storage looks the same (G35).\n",
 			a.Title, machinesOf(asking))
-		lines += fmt.Sprintf("# Give such machines their own policy. To accept the risk, set \"%s: act\" in rungs, and no at_most.%s.\n",
+		lines += fmt.Sprintf("# To accept that risk, give them their own policy: {mode: propose, rungs: {%s: act}}, without at_most.%s.\n",
 			asking[0].rung, a.Fault)
 	}
 	return lines

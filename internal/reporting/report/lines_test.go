@@ -118,9 +118,29 @@ func TestNoLineWaivesAnApprovalSilently(t *testing.T) {
 				t.Errorf("want an approval only for a hang in\n%s", file)
 			}
 		}
-		lines := reportOf(t, withPolicy(inventory, "rungs: {restart_service: propose}, mode: "+string(mode)), hang, hang, hang).Config
-		if strings.Contains(lines, "(G32) and a long rollback (G36)") != (mode == config.Act) {
-			t.Errorf("mode %s: want the waiver only in mode act, got\n%s", mode, lines)
+	}
+}
+
+func TestNoLineAcceptsALongRollback(t *testing.T) {
+	t.Parallel()
+	for policy, fault := range map[string]evidence.Fault{
+		"mode: act, rungs: {restart_service: propose}":                       evidence.Hang,
+		"mode: act, rungs: {restart_service: observe}":                       evidence.Service,
+		"mode: act, rungs: {reset_vm: propose}":                              evidence.Guest,
+		"mode: act, rungs: {restart_service: act}, at_most: {hang: propose}": evidence.Hang,
+	} {
+		repeated := crash
+		repeated.fault = fault
+		file := withPolicy(inventory, policy)
+		lines := reportOf(t, file, repeated, repeated, repeated).Config
+		before, after := parse(t, file), parse(t, yamlmerge.Set(t, file, lines))
+		if after.Receiver.Policies["standard"].Mode != config.Propose || modeAgainst(after, fault) != config.Act {
+			t.Errorf("{%s}: want the action allowed in a policy of mode propose, got\n%s", policy, lines)
+		}
+		for _, other := range evidence.Faults() {
+			if got, want := modeAgainst(after, other), modeAgainst(before, other); other != fault && got != want {
+				t.Errorf("{%s}: %s has the mode %s, want %s after\n%s", policy, other, got, want, lines)
+			}
 		}
 	}
 }

@@ -28,7 +28,8 @@ type vmPage struct {
 	Ready                 []overview.ActionReadiness
 	WhyNot                string // the reason that all actions in Ready share, if they share one
 	CheckedAt             time.Time
-	Unchecked             string       // why Ready is empty
+	Unchecked             string // why Ready is empty
+	Waivers               []string
 	Hand                  []manualForm // empty unless an operator is signed in
 	Firing                *alertList
 	History               vmPast
@@ -113,6 +114,7 @@ func (c *console) vmPage(w http.ResponseWriter, r *http.Request) {
 	page.listMoves(s.Owners(id), now)
 	page.CheckedAt = known.Readiness.At
 	page.listReadiness(summary.Readiness(s, id))
+	page.Waivers = overview.Waivers(s.Config, id)
 	if page.User != "" {
 		page.Hand = manualForms(s, id, r.URL.Query(), now)
 	}
