@@ -4,6 +4,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/go-kit/log/level"
 
@@ -54,7 +55,43 @@ func (r *Receiver) describeReload(next *config.Config) reload.Result {
 	if !next.Standalone {
 		warnings = append(warnings, "only this receiver was reloaded; reload the exporter and any other receiver too")
 	}
-	return reload.Result{Changes: next.Differences(old), Notes: r.notApplied(next), Warnings: warnings}
+	return reload.Result{Changes: next.Differences(old), Commands: describeCommands(old, next), Notes: r.notApplied(next), Warnings: warnings}
+}
+
+// describeCommands says which servers can get commands, if the reload changes that.
+func describeCommands(old, next *config.Config) (sentences []string) {
+	servers := serversByMode(next)
+	if maps.EqualFunc(servers, serversByMode(old), slices.Equal) {
+		return nil
+	}
+	if len(servers) == 0 {
+		return []string{"No server can get commands now."}
+	}
+	if names := servers[config.Act]; len(names) > 0 {
+		sentences = append(sentences, "Hypervigil can now send commands by itself to: "+strings.Join(names, ", ")+".")
+	}
+	if names := servers[config.Propose]; len(names) > 0 {
+		sentences = append(sentences, "Hypervigil can now send commands after an approval to: "+strings.Join(names, ", ")+".")
+	}
+	return sentences
+}
+
+// serversByMode lists the VMs that can get commands, by the highest mode of their actions.
+func serversByMode(cfg *config.Config) map[config.Mode][]string {
+	servers := map[config.Mode][]string{}
+	for _, cluster := range cfg.Clusters {
+		for _, vm := range cluster.VirtualMachines {
+			allowed := slices.Collect(maps.Values(cfg.AllowedRungs(cluster, vm)))
+			highest := config.Propose
+			if slices.Contains(allowed, config.Act) {
+				highest = config.Act
+			}
+			if len(allowed) > 0 {
+				servers[highest] = append(servers[highest], cluster.Name+"/"+vm.Name)
+			}
+		}
+	}
+	return servers
 }
 
 // policyModeChanged reports whether a policy has another mode, even for just one rung or fault class.

@@ -192,3 +192,24 @@ func TestAnEditAppliesToWhatHasBegun(t *testing.T) {
 		}
 	})
 }
+
+func TestAReloadSaysWhichServersCanGetCommands(t *testing.T) {
+	spec := model.Default(model.Quick())
+	spec.VMs = spec.VMs[:3]
+	inVirtualTime(t, spec, config.Observe, nil, func(v *virtual) {
+		const alone, approved = "can now send commands by itself to: ", "can now send commands after an approval to: "
+		v.editFile("mode: observe", "mode: act")
+		v.editFile("  hold_off:", "  never_touch: [hv-lab/SQL02]\n  hold_off:")
+		contains(v.t, v.succeeds("hypervigil reload"), alone+"hv-lab/SQL01, hv-lab/SQL03.")
+
+		v.editFile("  policies:\n", "  policies:\n    careful: {mode: propose}\n")
+		if got := v.succeeds("hypervigil reload"); strings.Contains(got, alone) {
+			v.t.Errorf("no server has another mode, got: %s", got)
+		}
+		v.substitute(`(?s)(name: SQL03\n.*?policy:) \w+`, "$1 careful")
+		contains(v.t, v.succeeds("hypervigil reload"), alone+"hv-lab/SQL01.", approved+"hv-lab/SQL03.")
+
+		v.editFile("- name: hv-lab\n", "- name: hv-lab\n    mode: observe\n")
+		contains(v.t, v.succeeds("hypervigil reload"), "No server can get commands now.")
+	})
+}

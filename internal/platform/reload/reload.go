@@ -49,6 +49,7 @@ type Result struct {
 	File     string   `json:"file,omitempty"`
 	Refused  string   `json:"refused,omitempty"` // why the old configuration stays in use
 	Changes  []string `json:"changes,omitempty"`
+	Commands []string `json:"commands,omitempty"` // which servers can get commands, if that has changed
 	Notes    []string `json:"notes,omitempty"`    // what the reload did not reach
 	Warnings []string `json:"warnings,omitempty"` // those that are new, and each waiver
 }

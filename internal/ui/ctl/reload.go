@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -61,7 +62,7 @@ func (p *printer) reloaded(result reload.Result) {
 	for _, change := range result.Changes {
 		p.line("  %s", change)
 	}
-	for _, note := range result.Notes {
+	for _, note := range slices.Concat(result.Commands, result.Notes) {
 		p.line("%s", note)
 	}
 	for _, warning := range result.Warnings {
