@@ -267,7 +267,6 @@ func (r *Receiver) Reload() error {
 	}
 	r.logWarnings(cfg)
 	logModes(r.options.Logger, cfg)
-	r.markReloadSuccessful()
 	level.Info(r.options.Logger).Log("msg", "configuration reloaded", "config", r.options.ConfigFile, "changed", changed)
 	return nil
 }
@@ -293,9 +292,20 @@ func (r *Receiver) loadAndApply() (cfg *config.Config, changed bool, err error) 
 			return nil, false, err
 		}
 	}
+	unshared := r.options.share(cfg)
+	if unshared != nil {
+		result.Warnings = append(result.Warnings, "the console is not shared, but all other settings apply: "+unshared.Error())
+	}
 	r.noteReload(result)
-	err = applyToOthers()
-	return cfg, changed, err
+	if err := applyToOthers(); err != nil {
+		return nil, false, err
+	}
+	if unshared != nil {
+		r.MarkUnshared(unshared)
+	} else {
+		r.markReloadSuccessful()
+	}
+	return cfg, changed, nil
 }
 
 // replace uses another configuration from now on. What was decided under the old one and not sent yet is decided again.
@@ -344,6 +354,12 @@ func (r *Receiver) logWarnings(cfg *config.Config) {
 func (r *Receiver) MarkRefused(why error) {
 	r.reloadOK.Set(0)
 	r.refusedReload.Store(&overview.RefusedReload{At: time.Now().UTC(), Error: display.Cut(why.Error(), maxReloadError)})
+}
+
+// MarkUnshared is MarkRefused for a configuration that is in use, except for its shared console.
+func (r *Receiver) MarkUnshared(why error) {
+	r.reloadOK.Set(0)
+	r.refusedReload.Store(&overview.RefusedReload{At: time.Now().UTC(), Error: display.Cut(why.Error(), maxReloadError), OnlyConsole: true})
 }
 
 func (r *Receiver) markReloadSuccessful() {

@@ -26,6 +26,8 @@ type Standalone struct {
 	}
 	// Prepare checks a new configuration for the other parts. A reload calls apply after the receiver has accepted it too.
 	Prepare func(*config.Config) (apply func() error, err error)
+	// Share makes the shared console follow a reloaded configuration. Its error refuses no reload. It may be nil.
+	Share func(*config.Config) error
 	// Accepted is called if a machine accepts a password at the try that an approver asked for. It may be nil.
 	Accepted func(credential, peer string)
 	// Delivery returns the state of the channels of the section notify, and does not wait. It may be nil.
@@ -61,6 +63,13 @@ func (o Options) prepare(cfg *config.Config) (apply func() error, err error) {
 		return func() error { return nil }, nil
 	}
 	return o.Standalone.Prepare(cfg)
+}
+
+func (o Options) share(cfg *config.Config) error {
+	if o.Standalone == nil || o.Standalone.Share == nil {
+		return nil
+	}
+	return o.Standalone.Share(cfg)
 }
 
 // innerToken is the webhook's token in the program hypervigil. It never leaves the process.

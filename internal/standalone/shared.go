@@ -42,7 +42,7 @@ type sharedSettings struct {
 	handler     http.Handler
 }
 
-// shareConsole opens the shared console at the start. A failure stops nothing else, and is reported like a refused reload.
+// shareConsole opens the shared console at the start. A failure stops nothing else.
 func (p *Program) shareConsole(cfg *config.Config) {
 	p.shared = &sharedConsole{handler: p.requireSignIn(p.allRoutes()), listen: net.Listen, logger: p.options.Slog}
 	if p.options.listen != nil {
@@ -52,46 +52,20 @@ func (p *Program) shareConsole(cfg *config.Config) {
 	_, err := os.Stat(p.shared.wantedFile)
 	p.shared.wanted.Store(!errors.Is(err, fs.ErrNotExist))
 	p.closers = append(p.closers, p.shared.close)
-	p.sharingErr = p.shared.apply(cfg)
-	if p.sharingErr == nil {
-		return
-	}
-	p.options.Slog.Error("console not shared", "err", p.sharingErr)
-	if p.receiver != nil {
-		p.receiver.MarkRefused(p.sharingErr)
+	p.sharingErr = p.share(cfg)
+	if p.sharingErr != nil && p.receiver != nil {
+		p.receiver.MarkUnshared(p.sharingErr)
 	}
 }
 
-// check returns why apply would fail, and changes nothing.
-func (s *sharedConsole) check(cfg *config.Config) error {
-	err := cfg.CheckConsole()
-	if err != nil || !cfg.Console().IsOpen() {
-		return err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	address := cfg.Console().Listen
-	if address == s.address {
-		return nil
-	}
-	host, port, _ := net.SplitHostPort(address) // the configuration has checked it
-	_, ownPort, _ := net.SplitHostPort(s.address)
-	if port == ownPort { // the present listener may be in the way, so only the host can be tried
-		address = net.JoinHostPort(host, "0")
-	}
-	trial, err := s.bind(address)
+// share follows console.yml. If that fails, the listener closes, because the file may have been meant to take access away.
+func (p *Program) share(cfg *config.Config) error {
+	err := p.shared.apply(cfg)
 	if err != nil {
-		return err
+		p.options.Slog.Error("console not shared", "err", err)
+		return errors.Join(err, p.shared.close())
 	}
-	return trial.Close()
-}
-
-func (s *sharedConsole) bind(address string) (net.Listener, error) {
-	listener, err := s.listen("tcp", address)
-	if err != nil {
-		return nil, fmt.Errorf("share the console: %w; to choose another address, run: hypervigil console share NAME:PORT", err)
-	}
-	return listener, nil
+	return nil
 }
 
 // apply opens, changes or closes the listener.
@@ -127,34 +101,24 @@ func (s *sharedConsole) markWanted() {
 
 func (s *sharedConsole) close() error { return s.moveTo("") }
 
-// moveTo listens on another address, or on none. If that fails, it returns to the former one.
+// moveTo listens on another address, or on none.
 func (s *sharedConsole) moveTo(address string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if address == s.address {
 		return nil
 	}
-	former := s.address
-	if former != "" { // it may be in the way of the new listener
+	if s.address != "" { // it may be in the way of the new listener
 		s.stop()
 		s.logger.Info("shared console closed", "address", s.address)
 		s.address = ""
 	}
-	err := s.open(address)
-	if err != nil {
-		return errors.Join(err, s.open(former))
-	}
-	return nil
-}
-
-// open listens on an address, unless that is empty. The caller holds s.mu.
-func (s *sharedConsole) open(address string) error {
 	if address == "" {
 		return nil
 	}
-	listener, err := s.bind(address)
+	listener, err := s.listen("tcp", address)
 	if err != nil {
-		return err
+		return fmt.Errorf("share the console: %w; to choose another address, run: hypervigil console share NAME:PORT", err)
 	}
 	s.address = address
 	s.stop = s.serve(listener)

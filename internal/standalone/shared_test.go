@@ -1,7 +1,6 @@
 package standalone
 
 import (
-	"log/slog"
 	"maps"
 	"net"
 	"net/http"
@@ -185,8 +184,16 @@ func TestSharedFilesThatAreDamagedOpenNothing(t *testing.T) {
 		"choose another address":         strings.Replace(good, s.listener, taken.Addr().String(), 1),
 	} {
 		check(t, os.WriteFile(file, []byte(text), 0o600))
-		contains(t, s.reloads(1), "the old one stays in use", why)
-		newBrowser(t, s.transport()).open(sharedURL).signIn("grace", s.password).shows("SQL01")
+		mode, next := "mode: act", "mode: observe"
+		settings := string(must(os.ReadFile(s.file)))
+		check(t, os.WriteFile(s.file, []byte(strings.Replace(settings, mode, next, 1)), 0o600))
+		contains(t, s.reloads(0), next, "warning: the console is not shared", why)
+		s.isClosed()
+		s.hasNoSideDoor()
+		if !s.shows("/api/v1/overview", "only_console") || !s.shows("/metrics", "receiver_config_last_reload_successful 0") {
+			t.Errorf("%s: a reload does not report it", why)
+		}
+		check(t, os.WriteFile(s.file, []byte(settings), 0o600))
 
 		s.stop()
 		s.running = start(t, s.file)
@@ -204,22 +211,6 @@ func TestSharedFilesThatAreDamagedOpenNothing(t *testing.T) {
 	s.stop()
 	s.running = start(t, s.file)
 	s.hasNoSideDoor()
-}
-
-func TestASharedConsoleThatCannotMoveStaysOpen(t *testing.T) {
-	t.Parallel()
-	taken := must(net.Listen("tcp", "127.0.0.1:0"))
-	defer taken.Close()
-	s := &sharedConsole{listen: net.Listen, logger: slog.New(slog.DiscardHandler)}
-	defer s.close()
-	former := must(freeport.Address())
-	check(t, s.moveTo(former))
-	if s.moveTo(taken.Addr().String()) == nil {
-		t.Error("it has moved to an address that is in use")
-	}
-	connection, err := net.Dial("tcp", former)
-	check(t, err)
-	connection.Close()
 }
 
 // proxyTo forwards only what is below /hv. It removes the path removed, and replaces the header Host.

@@ -177,7 +177,7 @@ func (p *Program) newReceiver() {
 		versioncollector.NewCollector("hypervigil_receiver"))
 	o.Standalone = &receiver.Standalone{
 		URL: p.options.innerURL(), Dialer: p.inner, Prepare: p.prepare, Accepted: p.passwordAccepted, Delivery: p.outbox.Delivery,
-		DiscoveryFailures: p.discovery.lastingFailures,
+		DiscoveryFailures: p.discovery.lastingFailures, Share: p.share,
 	}
 	p.receiver, p.receiverErr = receiver.New(o)
 	if p.receiverErr != nil {
@@ -310,10 +310,7 @@ func (p *Program) prepare(cfg *config.Config) (apply func() error, err error) {
 	if _, err := exporter.Check(p.options.ConfigFile); err != nil {
 		return nil, err
 	}
-	if err := p.shared.check(cfg); err != nil {
-		return nil, err
-	}
-	return func() error { return errors.Join(p.exporter.Reload(), p.apply(f), p.shared.apply(cfg)) }, nil
+	return func() error { return errors.Join(p.exporter.Reload(), p.apply(f)) }, nil
 }
 
 // Close releases what New opened. Run must have returned.

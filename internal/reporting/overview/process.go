@@ -20,6 +20,16 @@ type Process struct {
 type RefusedReload struct {
 	At    time.Time `json:"at"`
 	Error string    `json:"error"`
+	// OnlyConsole is set if the configuration is in use, and only the shared console is closed.
+	OnlyConsole bool `json:"only_console,omitempty"`
+}
+
+// Title says what is in use.
+func (r RefusedReload) Title() string {
+	if r.OnlyConsole {
+		return "The console is not shared, but all other settings apply"
+	}
+	return "The old configuration stays in use"
 }
 
 // RejectedAccount is a credential whose password is not sent for now, so that its account is not locked.
@@ -72,10 +82,16 @@ func (r RejectedAccount) Text(now time.Time) string {
 func (o *Overview) AddProcess(p Process) {
 	o.Hypervigil.RefusedReload = p.RefusedReload
 	o.Hypervigil.Rejected = p.Rejected
-	if p.RefusedReload != nil && o.Headline.State == Healthy {
-		o.Headline = Headline{
-			State: Degraded, Title: o.HowManyHealthy() + ", but a reload was refused",
-			Text: "Correct hypervigil.yml, and run: " + reloadCommand,
-		}
+	if p.RefusedReload == nil || o.Headline.State != Healthy {
+		return
+	}
+	problem := "a reload was refused"
+	file := "hypervigil.yml"
+	if p.RefusedReload.OnlyConsole {
+		problem = "the console is not shared"
+		file = "console.yml"
+	}
+	o.Headline = Headline{
+		State: Degraded, Title: o.HowManyHealthy() + ", but " + problem, Text: "Correct " + file + ", and run: " + reloadCommand,
 	}
 }

@@ -24,7 +24,11 @@ func (l *commandLine) addRetry(ctx context.Context) {
 // receiverProblems writes a refused reload, and the accounts that are not used for now.
 func (p *printer) receiverProblems(o overview.Overview) {
 	if r := o.Hypervigil.RefusedReload; r != nil {
-		p.heading("The configuration was refused at " + display.Clock(r.At, o.At) + ". The old one stays in use.")
+		heading := "The configuration was refused at " + display.Clock(r.At, o.At) + ". The old one stays in use."
+		if r.OnlyConsole {
+			heading = dotted(r.Title())
+		}
+		p.heading(heading)
 		p.prose("  ", r.Error)
 	}
 	p.rejectedAccounts(o)
