@@ -104,24 +104,39 @@ func (c *Config) FoundFile() string {
 	return cmp.Or(c.FoundPath, filepath.Join(filepath.Dir(c.Receiver.Ledger.Path), "found.yml"))
 }
 
+// FoundCopy returns the path of a copy of found.yml. Without it, a start with a damaged file would forget what was found, and end its
+// alerts. Discovery cannot find a SQL Server again whose guest is down.
+func (c *Config) FoundCopy() string { return c.FoundFile() + ".copy" }
+
 // ReadFound reads found.yml, and checks that it fits the configuration, which must come from LoadFrom. A missing file is an empty one.
-// If only a part fits, it returns that part with the error.
+// With an error, it returns what can be used: the part that fits, or the copy of a damaged file.
 func (c *Config) ReadFound() (Found, error) {
-	text, err := ReadText(c.FoundFile(), maxFound)
+	found, err := decodeFound(c.FoundFile())
 	if errors.Is(err, fs.ErrNotExist) {
 		return Found{}, nil
 	}
 	if err != nil {
-		return Found{}, err
-	}
-	var found Found
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	decoder.KnownFields(true)
-	if err := decoder.Decode(&found); err != nil {
-		return Found{}, fmt.Errorf("%s is damaged: %w", c.FoundFile(), err)
+		copied, copyErr := decodeFound(c.FoundCopy())
+		if copyErr != nil {
+			return Found{}, err
+		}
+		return c.Fitting(copied), fmt.Errorf("%w; its copy is used", err)
 	}
 	if err := c.CheckFound(found); err != nil {
 		return c.Fitting(found), err
+	}
+	return found, nil
+}
+
+func decodeFound(path string) (found Found, err error) {
+	text, err := ReadText(path, maxFound)
+	if err != nil {
+		return Found{}, err
+	}
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	decoder.KnownFields(true)
+	if err := decoder.Decode(&found); err != nil {
+		return Found{}, fmt.Errorf("%s is damaged: %w", path, err)
 	}
 	return found, nil
 }

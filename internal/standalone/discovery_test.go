@@ -215,6 +215,33 @@ func TestDiscoveryKeepsARenamedVMProtected(t *testing.T) {
 	})
 }
 
+func TestDiscoveryKeepsAFaultOverADamagedFile(t *testing.T) {
+	proof.Need(t)
+	changingSite().play(t, func(v *virtual) {
+		v.follows(40*time.Second, "SQL07 is new", model.Change{Kind: model.AddVM, VM: "SQL07"})
+		time.Sleep(time.Minute)
+		crash := v.cause(model.ServiceCrash, "SQL07")
+		v.within(5*time.Minute, "a page", func() bool { return len(crash.pages()) > 0 })
+		time.Sleep(time.Minute)
+		before := len(v.mail.Mailbox())
+		damage := func() {
+			check(v.t, os.WriteFile(must(config.Load(v.file)).FoundFile(), []byte("clusters: {hv-"), 0o600))
+		}
+
+		damage()
+		check(v.t, v.Reload())
+		time.Sleep(6 * time.Minute)
+		v.stop()
+		damage()
+		v.start()
+		time.Sleep(6 * time.Minute)
+		for _, m := range v.mail.Mailbox()[before:] {
+			v.t.Errorf("another mail: %s", m.Subject)
+		}
+		crash.pagedOnce("SQL07")
+	})
+}
+
 func TestAChangeOfAFoundInstanceNeedsAReload(t *testing.T) {
 	t.Parallel()
 	with := func(server config.SQLServer) []any {

@@ -40,7 +40,7 @@ type Scope struct {
 	Suspects []string // these monitored guests, by the names of their VMs
 }
 
-// Refresh reads a cluster, and writes found.yml if something has changed. After an error the file is as it was.
+// Refresh reads a cluster, and writes found.yml if something has changed. If it cannot read the cluster, the file is as it was.
 func (r *Refresher) Refresh(ctx context.Context, cluster string, scope Scope) error {
 	listed, err := config.LoadFrom(r.Path, os.ReadFile)
 	if err != nil {
@@ -90,13 +90,20 @@ func writeFound(c *config.Config, found config.Found) error {
 		return err
 	}
 	text = append([]byte(foundHead), text...)
-	if old, err := os.ReadFile(c.FoundFile()); err == nil && bytes.Equal(old, text) {
-		return nil
-	}
-	if err := atomicfile.Write(c.FoundFile(), text); err != nil || c.Standalone {
+	if err := writeChanged(c, c.FoundFile(), text); err != nil {
 		return err
 	}
-	return os.Chmod(c.FoundFile(), 0o644) // exporter and receiver run as different users, and the file has no secret
+	return writeChanged(c, c.FoundCopy(), text)
+}
+
+func writeChanged(c *config.Config, path string, text []byte) error {
+	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, text) {
+		return nil
+	}
+	if err := atomicfile.Write(path, text); err != nil || c.Standalone {
+		return err
+	}
+	return os.Chmod(path, 0o644) // exporter and receiver run as different users, and the file has no secret
 }
 
 // survey is one refresh of one cluster.
