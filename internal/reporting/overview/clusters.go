@@ -134,6 +134,7 @@ func (c *clusterBuilder) quorum(cl *config.Cluster, seen incident.Seen) (State, 
 // summarize worsens the state of a cluster by the problems of its nodes, witness and volumes, and lists those problems in its text.
 func (c *Cluster) summarize() {
 	var problems []string
+	c.hasDeadNode = slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.State == Down })
 	for _, n := range c.Nodes {
 		if n.State != Healthy {
 			c.State = Degraded

@@ -14,9 +14,10 @@ func headline(o *Overview) Headline {
 	needingOperator := o.faultsNeedingOperator()
 	unreported := o.unreported()
 	conflict := o.conflict()
-	// These two are indexes, or -1. A wide pause covers all actions in a whole cluster, or everywhere.
+	// These three are indexes, or -1. A wide pause covers all actions in a whole cluster, or everywhere.
 	widePause := slices.IndexFunc(o.Pauses, func(p Pause) bool { return p.VM == "" && p.Rung == "" })
 	downCluster := slices.IndexFunc(o.Clusters, func(c Cluster) bool { return c.State == Down })
+	deadNode := o.clusterWithDeadNode()
 	switch {
 	case o.VMs.Total == 0:
 		return Headline{State: Unknown, Title: "No VMs are configured", Text: "Add your machines to hypervigil.yml, and run: " + reloadCommand}
@@ -40,12 +41,40 @@ func headline(o *Overview) Headline {
 		return o.pauseHeadline(o.Pauses[widePause])
 	case own.Starting && o.onlyUnknown(unreported):
 		return o.startingHeadline()
+	case deadNode >= 0 && o.atRest(unreported):
+		return o.clusterHeadline(o.Clusters[deadNode])
 	case unreported != nil && (len(o.Causes) == 0 || o.Causes[0].yieldsTo(unreported)):
 		return *unreported
 	case len(o.Causes) > 0:
 		return o.causeHeadline(o.Causes[0])
 	}
 	return o.faultlessHeadline()
+}
+
+// clusterWithDeadNode returns an index, or -1.
+func (o *Overview) clusterWithDeadNode() int {
+	return slices.IndexFunc(o.Clusters, func(c Cluster) bool { return c.hasDeadNode })
+}
+
+// atRest reports whether each fault of a SQL Server or a service is over, or is a stop on purpose.
+func (o *Overview) atRest(unreported *Headline) bool {
+	if unreported != nil && !settled(unreported.State) {
+		return false
+	}
+	return !slices.ContainsFunc(o.Causes, func(c Cause) bool { return !settled(c.State) || c.State == RecoveryOff })
+}
+
+// actSoon is the advice of the alert ClusterNodeDown.
+const actSoon = "Act soon, unless somebody works on it."
+
+// clusterHeadline is about a cluster that is not healthy.
+func (o *Overview) clusterHeadline(c Cluster) Headline {
+	title := fmt.Sprintf("%s, but %s is %s", o.HowManyHealthy(), c.Name, Word(c.State))
+	h := Headline{State: c.State, Title: title, Text: c.Text + ".", Repeats: Repeats{State: true}}
+	if c.hasDeadNode {
+		h.Text += " " + actSoon
+	}
+	return h
 }
 
 func (o *Overview) faultsNeedingOperator() int {
@@ -161,7 +190,11 @@ func (o *Overview) pauseHeadline(p Pause) Headline {
 // causeHeadline is about a fault that needs no operator, or about a failed action that has switched recovery off.
 func (o *Overview) causeHeadline(c Cause) Headline {
 	if c.State != RecoveryOff {
-		return c.headline(c.NoAction() + " " + o.others())
+		advice := c.NoAction()
+		if n := o.clusterWithDeadNode(); n >= 0 {
+			advice = "A node of " + o.Clusters[n].Name + " is down. " + actSoon
+		}
+		return c.headline(advice + " " + o.others())
 	}
 	return Headline{
 		State: RecoveryOff, NeedsOperator: true, Incident: c.Incident,
@@ -174,8 +207,7 @@ func (o *Overview) faultlessHeadline() Headline {
 	healthy := o.HowManyHealthy()
 	for _, c := range o.Clusters {
 		if c.State != Healthy {
-			title := fmt.Sprintf("%s, but %s is %s", healthy, c.Name, Word(c.State))
-			return Headline{State: c.State, Title: title, Text: c.Text + ".", Repeats: Repeats{State: true}}
+			return o.clusterHeadline(c)
 		}
 	}
 	if o.SQLServers.Total+o.Services.Total == 0 {

@@ -248,6 +248,8 @@ type Cluster struct {
 	Nodes              []Node              `json:"nodes"`
 	// Unplaced are the VMs whose node is not known, and the machines that have none.
 	Unplaced []VM `json:"unplaced,omitempty"`
+
+	hasDeadNode bool
 }
 
 // Part is the state of a part of a cluster, such as "online" or "25 % free". If it is unknown, the text says why.

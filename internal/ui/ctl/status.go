@@ -168,7 +168,7 @@ const maxCauses = 5
 // causes explains the most urgent faults.
 func (p *printer) causes(o overview.Overview) {
 	// "No action needed" would be wrong while something else that may concern these VMs needs an operator.
-	otherNeedsOperator := needsOperatorWithoutIncident(o.Headline) || len(o.Calling()) > 0
+	otherNeedsOperator := needsOperatorWithoutIncident(o.Headline) || len(o.Calling()) > 0 || o.Headline.State == overview.Degraded
 	for _, c := range o.Causes[:min(len(o.Causes), maxCauses)] {
 		text := dotted(c.Title) + " " + dotted(c.Text)
 		switch {
