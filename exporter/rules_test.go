@@ -29,6 +29,7 @@ var absent = map[string]string{
 	`mssql_backup_last_snapshot_timestamp_seconds{}`:         "this lab makes no backups through VSS",
 	`mssql_server_info{engine_edition="4"}`:                  "this lab has no Express",
 	`mssql_backup_history_denied{}`:                          "the lab's login may read all backups",
+	`mssql_database_left_closed{}`:                           "all databases of this lab may be opened",
 	`mssql_stopped{}`:                                        "no SQL Server has stopped",
 	`mssql_suspect_pages{}`:                                  "the lab has no damaged pages",
 	`mssql_memory_dump_last_timestamp_seconds{}`:             "the lab's SQL Servers write no dumps",

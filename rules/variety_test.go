@@ -34,6 +34,14 @@ func varietyStories() serial {
 	story("it is tempdb", grows("4", "16.0.4135.4", "tempdb", "rows", 9*gib))
 	story("Express 2025 allows more", grows("4", "17.0.1000.7", "Sales", "rows", 9*gib))
 	story("but not much more than 45 GB", grows("4", "17.0.1000.7", "Sales", "rows", 45*gib), full)
+	large := own{
+		of("mssql_server_info", sql, "engine_edition", "4", "version", "16.0.4135.4"):               is(1),
+		of("mssql_database_file_size_bytes", sql, "database", "Sales", "file", "a", "type", "rows"): between(begin, end, 9*gib, 0),
+		of("mssql_database_file_size_bytes", sql, "database", "Sales", "file", "b", "type", "log"):  is(9 * gib),
+	}
+	closed := own{of("mssql_database_left_closed", sql, "database", "Sales", "reason", "auto_close"): is(1)}
+	story("a database that stays closed has files of 9 GB", together(large, closed), full)
+	story("it is open, and its used space was not read yet", large)
 
 	node := func(name string, up float64) own {
 		return own{of("wsfc_node_state", cluster, "node", name, "state", "up"): is(up)}

@@ -129,6 +129,16 @@ func TestLayersOnlyANamedWaiverAcceptsALongRollback(t *testing.T) {
 	})
 }
 
+func TestLayersExpressWithAutoCloseAtItsLimit(t *testing.T) {
+	proof.Need(t)
+	spec := model.Single(model.Paper())
+	spec.VMs[0].AtLimit = true
+	firstDay(t, spec, nil, func(v *virtual) {
+		v.within(25*time.Minute, "a mail about the limit", func() bool { return len(v.mail.Mailbox()) > 0 })
+		contains(v.t, v.mail.Mailbox()[0].Text, "sales", "of the size that SQL Server Express allows", "AUTO_CLOSE")
+	})
+}
+
 func TestLayersOtherMachineLosesPower(t *testing.T) {
 	proof.Need(t)
 	eachMachine(t, "counted placeholder", func(t *testing.T, spec model.Spec, name string) {

@@ -13,7 +13,7 @@ import (
 
 type databaseDescs struct {
 	state, stateCode, access, readOnly, standby probe.Desc
-	recovery                                    probe.Desc
+	recovery, leftClosed                        probe.Desc
 	fileState, fileSize, fileUsed               probe.Desc
 	logSize, logUsed                            probe.Desc
 	full, differential, log, snapshot, running  probe.Desc
@@ -34,6 +34,10 @@ func newDatabaseDescs(d probe.Descs) databaseDescs {
 			"Progress of the recovery of the database, 0 to 1. Absent if no recovery is running. Enterprise Edition reports a database as online "+
 				"before its recovery ends.",
 			"database"),
+		leftClosed: d.New("mssql_database_left_closed",
+			"1 for an online database that is not opened, because that would disturb others: auto_close, restricted or standby. Its used space "+
+				"and its last DBCC CHECKDB are not read. Absent otherwise.",
+			"database", "reason"),
 		fileState: d.New("mssql_database_file_state_code",
 			"State of the file as in sys.master_files: 0 online, 1 restoring, 2 recovering, 3 recovery pending, 4 suspect, 6 offline, 7 defunct.",
 			"database", "file"),
@@ -132,6 +136,9 @@ func databaseMetrics(s *probe.Set, d databaseDescs, r sqlserver.DatabaseReport) 
 		s.States(d.access, accessSet, probe.Member(accessSet, db.UserAccess), db.Name)
 		s.Bool(d.readOnly, db.ReadOnly, db.Name)
 		s.Bool(d.standby, db.InStandby, db.Name)
+		if why, closed := db.LeftClosed(); closed && db.Name != "model" { // model is never opened, and holds no data
+			s.Gauge(d.leftClosed, 1, db.Name, string(why))
+		}
 		if db.Recovery != (sqlserver.Recovery{}) {
 			s.Gauge(d.recovery, float64(db.Recovery.Percent)/100, db.Name)
 		}

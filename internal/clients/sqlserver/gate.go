@@ -30,13 +30,37 @@ const (
 	multiUser = 0
 )
 
-// mustStayClosed reports whether opening the database would disturb others, as far as sys.databases shows that. It would start a database
-// with AUTO_CLOSE, take the only connection of one in single-user mode, block the next restore of a standby (error 3101), and block CREATE
-// DATABASE, which needs model exclusively (errors 924 and 1807).
+// Caution is why a database that is online is never opened.
+type Caution string
+
+// The cautions. A query would start a database with AUTO_CLOSE, take the only connection of one in single-user mode, and block the next
+// restore of a standby (error 3101).
+const (
+	CautionAutoClose  Caution = "auto_close"
+	CautionRestricted Caution = "restricted"
+	CautionStandby    Caution = "standby"
+)
+
+// LeftClosed reports whether the database is online, but a setting keeps Hypervigil from opening it.
+func (d Database) LeftClosed() (why Caution, closed bool) {
+	switch {
+	case d.State != online:
+		return "", false
+	case d.InStandby:
+		return CautionStandby, true
+	case d.UserAccess != multiUser:
+		return CautionRestricted, true
+	case d.AutoClose:
+		return CautionAutoClose, true
+	}
+	return "", false
+}
+
+// mustStayClosed reports whether opening the database would disturb others, as far as sys.databases shows that. Opening model would block
+// CREATE DATABASE, which needs it exclusively (errors 924 and 1807).
 func (d Database) mustStayClosed() bool {
-	openToAll := d.State == online && d.UserAccess == multiUser
-	disturbs := d.AutoClose || d.InStandby || d.Name == "model"
-	return !openToAll || disturbs
+	_, closed := d.LeftClosed()
+	return closed || d.State != online || d.Name == "model"
 }
 
 // databases returns the databases that may be opened.

@@ -121,15 +121,16 @@ func (st *storage) due(list []Database, maxAge time.Duration) []Database {
 	return due
 }
 
-// pruneAndList forgets the databases that are not in list, and returns the used space of the rest. refused has at most one entry: the
-// error of the first database whose query SQL Server rejected.
+// pruneAndList forgets the databases that are left closed or not in list, and returns the used space of the rest. refused has at most one
+// entry: the error of the first database whose query SQL Server rejected.
 func (st *storage) pruneAndList(list []Database) (space []Space, refused []*Failure) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	exists := make(map[int64]bool, len(list))
 	for _, d := range list {
 		u, ok := st.space[d.ID]
-		if !ok || u.database.Name != d.Name {
+		_, closed := d.LeftClosed() // it can still grow, so an earlier reading would become wrong
+		if !ok || u.database.Name != d.Name || closed {
 			continue
 		}
 		exists[d.ID] = true

@@ -10,6 +10,8 @@ type Variety struct {
 	Express   bool // the edition of its SQL Servers
 	Strict    bool // its SQL Servers have Force Strict Encryption
 	Snapshots bool // a backup program makes all full backups through VSS
+	// AtLimit gives the database sales 9.96 GiB of data in a file of 10 GiB, and AUTO_CLOSE, which Express sets for new databases.
+	AtLimit bool
 
 	ReplicaOn  string // the standalone host that has its replica
 	Startup    uint16 // AutomaticStartupAction on a standalone host; default: StartIfRan

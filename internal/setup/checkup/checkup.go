@@ -163,6 +163,7 @@ func (r *Report) conclude(c *config.Config, facts discover.Facts, found readings
 	u := &unread{list: []Finding{}, down: knownToBeDown(alerts), reasons: map[string][]string{}}
 	r.addLeftOut(facts, u)
 	r.addBackupHints(found)
+	r.addClosedDatabases(found)
 	r.addPreflight(checked, u)
 	u.addMissingReadings(alerts)
 	r.Servers = servers(c, found, r.Findings)

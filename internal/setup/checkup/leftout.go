@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hypervigil/hypervigil/internal/clients/sqlserver"
 	"github.com/hypervigil/hypervigil/internal/config"
 	"github.com/hypervigil/hypervigil/internal/setup/discover"
 	"github.com/hypervigil/hypervigil/internal/setup/finding"
@@ -120,6 +121,17 @@ func (r *Report) addBackupHints(found readings) {
 					"thresholds.ignore_snapshots in hypervigil.yml."),
 				Location{Name: name, Detail: age(time.Since(time.Unix(int64(s.Value), 0)).Seconds())})
 		}
+	}
+}
+
+// addClosedDatabases reports what was not read about the databases that must not be opened.
+func (r *Report) addClosedDatabases(found readings) {
+	const title = "The used space and the last CHECKDB of these databases were not read, because opening them could disturb others."
+	settings := map[sqlserver.Caution]string{
+		sqlserver.CautionAutoClose: "AUTO_CLOSE", sqlserver.CautionRestricted: "restricted access", sqlserver.CautionStandby: "standby",
+	}
+	for _, s := range found["mssql_database_left_closed"] {
+		r.addHint("left_closed", title, nil, Location{Name: labelSet(s.Labels).name(), Detail: settings[sqlserver.Caution(s.Labels["reason"])]})
 	}
 }
 

@@ -150,6 +150,40 @@ func TestSnapshotsAndEditions(t *testing.T) {
 	})
 }
 
+func TestADatabaseThatStaysClosedIsMeasuredAndNamed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for long")
+	}
+	virtual.Test(t, func(t *testing.T) {
+		spec := cluster(3, 4)
+		spec.VMs[0].Variety = model.Variety{Express: true, AtLimit: true}
+		spec.VMs[3].Express = true
+		l, o := start(t, spec)
+		l.Alter(lab.Alteration{SQL: func(vm, _ string, s *sqlengine.Snapshot) {
+			sales := &s.Databases[slices.IndexFunc(s.Databases, func(d sqlengine.Database) bool { return d.Name == "sales" })]
+			sales.SingleUser = vm == "SQL02"
+			sales.InStandby = vm == "SQL03"
+			if vm == "SQL04" { // its file is large, but it can be read and has room
+				s.Files[slices.IndexFunc(s.Files, func(f sqlengine.File) bool { return f.Name == "sales" })].Pages = 10 << 17
+				return
+			}
+			s.Opened = func(name string) {
+				if name == "sales" {
+					t.Errorf("sales of %s was opened", vm)
+				}
+			}
+		}})
+		r := run(t, o)
+		other := func(f checkup.Finding) bool { return f.Check != "SQLServerExpressLimit" && f.Check != "left_closed" }
+		if diff := cmp.Diff([]string{
+			"soon SQLServerExpressLimit: SQL01: sales (100 % of the limit)",
+			"left_closed: SQL01: sales (AUTO_CLOSE), SQL02: sales (restricted access), SQL03: sales (standby)",
+		}, short(slices.DeleteFunc(slices.Concat(r.Findings, r.Hints), other))); diff != "" {
+			t.Errorf("findings and hints (-want +got):\n%s", diff)
+		}
+	})
+}
+
 // TestAWrongNodeGetsANextStep: no error shows a code of Windows, or blames the credentials.
 func TestAWrongNodeGetsANextStep(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
