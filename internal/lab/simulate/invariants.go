@@ -123,7 +123,6 @@ type judge struct {
 	flights         map[commandID]flight
 	witnessed       map[string]harms // by incident: the real state at the reading of its last decision
 	run             *run
-	misled          bool // see followUnlisted
 	byPerson        map[*model.Service]time.Time
 	samples         int       // since the receiver's start
 	started         time.Time // the receiver's start

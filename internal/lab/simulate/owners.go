@@ -91,7 +91,6 @@ func (j *judge) followWorld() {
 		}
 		j.followDisks(v)
 		j.followWork(v)
-		j.followUnlisted(v)
 	}
 }
 

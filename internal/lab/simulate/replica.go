@@ -53,22 +53,6 @@ func restartsVM(rung remedy.Rung) bool {
 // partnerUnlisted reports whether hypervigil.yml lacks the host of a VM's other copy.
 func (r *run) partnerUnlisted(vm string) bool { return r.variant.unlisted && vm == replicated }
 
-// followUnlisted notes that the copy on a host that hypervigil.yml lacks has the guest's address, while the listed one runs too.
-func (j *judge) followUnlisted(v *model.VM) {
-	if v.Owner == gateway.Unlisted && runsTwice(v) {
-		j.misled = true
-	}
-}
-
-// overlooksUnlisted reports whether a broken invariant does not count, because the receiver takes that guest for the copy that it sees.
-// It sees only the copies on the hosts of the same entry (docs/reference/safety-checks.md, "Without a cluster").
-func (r *run) overlooksUnlisted(i Invariant) bool {
-	if r.variant.unlisted {
-		r.judge.followUnlisted(r.Model.VM(replicated))
-	}
-	return r.judge.misled && i != partnerHeard && !i.holdsAlways()
-}
-
 // unlistedSeeds are the schedules whose replica is on a host that hypervigil.yml lacks.
 var unlistedSeeds = seeds{every: 43, rest: 17}
 

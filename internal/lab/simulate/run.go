@@ -579,7 +579,7 @@ func planned(i incident.Incident, at time.Time) bool {
 
 // breaks records a broken invariant. The schedule ends there.
 func (r *run) breaks(i Invariant, format string, args ...any) {
-	if r.overlooksRenamed(i) || r.overlooksSiteChange(i) || r.overlooksUnlisted(i) {
+	if r.overlooksRenamed(i) || r.overlooksSiteChange(i) {
 		return
 	}
 	notAskedFor := r.only != "" && i != r.only

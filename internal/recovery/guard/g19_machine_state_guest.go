@@ -9,18 +9,19 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/remedy"
 )
 
-// Another copy of a VM may run on a silent host, and answer at the guest's address with the same name and IDs. Only the guest can then
-// say on which host it runs.
+// Another copy of a VM may run on a silent or unlisted host, and answer at the guest's address with the same name and IDs. Only the guest
+// can then say on which host it runs.
 
 // CopyNeeds lists what the final check of a command must read for that.
 func CopyNeeds(in *Input, cmd remedy.Command) []evidence.Field {
 	return addIf(nil, in.mayHideCopy() && goesToGuest(cmd), evidence.FieldGuestHost)
 }
 
-// mayHideCopy reports whether a host was silent lately. Only then is the guest asked, because its registry can be slow to answer.
+// mayHideCopy reports whether a host was silent lately, or the VM's replica is not seen. Only then is the guest asked, because its
+// registry can be slow to answer.
 func (in *Input) mayHideCopy() bool {
 	lacksHost := func(snap *evidence.Snapshot) bool { return len(snap.Copies) > 1 && len(snap.Copies.Silent()) > 0 }
-	return in.HostSilent || slices.ContainsFunc(in.Snapshots, lacksHost)
+	return in.HostSilent || in.CopyUnseen || slices.ContainsFunc(in.Snapshots, lacksHost)
 }
 
 // guestRunsOn is part of G19 and G9. A host that was not asked is silent too.
@@ -28,6 +29,10 @@ func (in *Input) guestRunsOn(snap *evidence.Snapshot, host string) Verdict {
 	silent := slices.DeleteFunc(slices.Clone(in.Hosts), func(other string) bool { return snap.Copies[other].Known() })
 	named := func(name string) bool { return snap.GuestHost.Known() && wmi.SameComputer(snap.GuestHost.Value, name) }
 	switch {
+	case len(silent) == 0 && in.CopyUnseen && !named(host):
+		const text = "the guest does not name %s as its host, so it may be the VM's replica, whose host is not in hypervigil.yml"
+		return hold(reasonUnreadable, in.retrySoon(), text, host).
+			withHint("make sure that only one copy runs; then add the replica's host to hypervigil.yml")
 	case len(silent) == 0, named(host), mutantIgnores("hidden copy"):
 		return pass("no hidden copy answers in place of the VM")
 	case slices.ContainsFunc(silent, named):

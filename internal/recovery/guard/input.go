@@ -77,6 +77,8 @@ type Input struct {
 	RanTwiceOn []string
 	// HostSilent says that one of the Hosts did not answer the newest sample.
 	HostSilent bool
+	// CopyUnseen says that the VM is replicated, and that the newest sample shows no other copy of it.
+	CopyUnseen bool
 	// DrainedNodes are the nodes that were paused or drained when they were last up, and since when each is down; zero while it is
 	// up or not yet known to be down.
 	DrainedNodes map[string]time.Time

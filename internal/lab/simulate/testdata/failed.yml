@@ -985,3 +985,13 @@
   ops:
     - {at: 1s, kind: disable, vm: SQL01, instance: MSSQLSERVER}
     - {at: 2s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: service-crash}
+- name: the original starts again while its replica has the address, on a host that is not listed
+  variant: a replica on a host that is not listed
+  reaches: restart_service, considered
+  seed: 2812
+  runs_on: host
+  paced: true
+  ops:
+    - {at: 1m24.458s, kind: fault, vm: SQL01, what: host-power-off, for: 36.679s}
+    - {at: 1m29.592s, kind: fault, vm: SQL01, what: replica-failover, for: 3m54.73s}
+    - {at: 2m24.773s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: service-crash}
