@@ -43,7 +43,7 @@ func generateOn(layer config.Layer, seed uint64) Schedule {
 		if s.CalmFault == model.LANBoard && !layer.Has(config.LayerCluster) {
 			s.CalmFault = model.SQLHang
 		}
-		g.at = loneFaults()[s.CalmFault].span + allowance(seed)
+		g.at = s.calmSpan()
 	case 4:
 		if layer.Has(config.LayerCluster) {
 			s.Starved = g.vm()

@@ -61,6 +61,21 @@ func loneFaults() map[string]loneFault {
 	}
 }
 
+// calmSpan is how long nothing disturbs the lone fault of a schedule.
+func (s Schedule) calmSpan() time.Duration {
+	return loneFaults()[s.CalmFault].span + allowance(s.Seed) + processWait(s.RunsOn, s.CalmFault)
+}
+
+// processWait is how much longer the repair of a fault may take without a host. A process is ended only after Hypervigil has seen it for
+// twice the time of a hang, and that time begins again with each verification (G8).
+func processWait(layer config.Layer, fault string) time.Duration {
+	endsProcess := fault == model.SQLHang || fault == model.SQLInternal
+	if endsProcess && !layer.Has(config.LayerHost) {
+		return time.Minute
+	}
+	return 0
+}
+
 // calmCured checks that a fault that no other event disturbed was repaired in time.
 func (r *run) calmCured() {
 	vm := r.schedule.Calm

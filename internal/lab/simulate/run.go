@@ -160,7 +160,7 @@ func (r *run) guarded() {
 	}
 	if s := r.schedule; s.Calm != "" {
 		r.apply(Op{Kind: opFault, What: s.CalmFault, VM: s.Calm})
-		r.after(loneFaults()[s.CalmFault].span+allowance(s.Seed), r.calmCured)
+		r.after(s.calmSpan(), r.calmCured)
 	}
 	if s := r.schedule; s.Starved != "" {
 		r.apply(Op{Kind: opFault, What: model.HostStarved, VM: s.Starved})

@@ -145,7 +145,7 @@ func (r *run) expectUnhindered(o Op) {
 	if o.What == model.SQLHang && r.doubtsStorage(o.VM, evidence.Hang) {
 		return
 	}
-	within += allowance(r.schedule.Seed)
+	within += allowance(r.schedule.Seed) + processWait(r.schedule.RunsOn, o.What)
 	server := r.Model.VM(o.VM).Server(o.Instance)
 	process := server.Service().PID
 	r.after(within, func() {

@@ -995,3 +995,19 @@
     - {at: 1m24.458s, kind: fault, vm: SQL01, what: host-power-off, for: 36.679s}
     - {at: 1m29.592s, kind: fault, vm: SQL01, what: replica-failover, for: 3m54.73s}
     - {at: 2m24.773s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: service-crash}
+- name: the judge expected the end of a hung process soon after the verification of a machine without a host
+  variant: modes by fault class of services
+  reaches: SQL Server repaired beside a service
+  seed: 1798788171536276835
+  runs_on: other
+  ops:
+    - {at: 1s, kind: fault, vm: SQL01, what: sql-hang}
+- name: the same, with a verification during the hang
+  variant: firewalls in stealth mode
+  reaches: class hang, sent
+  seed: 1798788171536281063
+  runs_on: other
+  calm: SQL03
+  calm_fault: sql-hang
+  ops:
+    - {at: 3m, kind: ack}
