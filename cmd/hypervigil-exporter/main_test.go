@@ -26,6 +26,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hypervigil/hypervigil/internal/lab/freeport"
 	"github.com/hypervigil/hypervigil/internal/test/support/ostest"
 )
 
@@ -209,6 +210,54 @@ func get(t *testing.T, c *http.Client, url string) (int, string) {
 		t.Fatal(err)
 	}
 	return resp.StatusCode, string(body)
+}
+
+// TestAFullPipeHoldsNothingUp: the program starts, reloads and stops, although nobody reads its log.
+func TestAFullPipeHoldsNothingUp(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has no deadlines for pipes, and no SIGTERM")
+	}
+	unread, pipe, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unread.Close()
+	defer pipe.Close()
+	for written := 1; written > 0; {
+		_ = pipe.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
+		written, _ = pipe.Write(make([]byte, 1<<20))
+	}
+	addresses, err := freeport.Addresses(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	path, _ := configuration(t)
+	cmd := command(t, "--config.file", path, "--web.listen-address", addresses[0])
+	cmd.Stdout, cmd.Stderr = pipe, pipe
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- cmd.Wait() }()
+	for {
+		answer, err := http.Post("http://"+addresses[0]+"/-/reload", "", nil)
+		if err == nil {
+			answer.Body.Close()
+			if answer.StatusCode != http.StatusOK {
+				t.Errorf("reload: %s, want 200", answer.Status)
+			}
+			break
+		}
+		select {
+		case err := <-ended:
+			t.Fatalf("the program ended before it reloaded: %v", err)
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+	if err := errors.Join(cmd.Process.Signal(syscall.SIGTERM), <-ended); err != nil {
+		t.Errorf("stopped by SIGTERM: %v, want exit 0", err)
+	}
 }
 
 // TestServe starts the program, reloads an invalid and a valid file with a signal, and stops the program.

@@ -16,7 +16,7 @@ func divertedLog(args []string) *logging.Diverted {
 	if wantsLog || !isTerminal(os.Stdout) || !isTerminal(os.Stderr) {
 		return nil
 	}
-	return &logging.Diverted{Terminal: os.Stderr}
+	return &logging.Diverted{}
 }
 
 func isTerminal(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }

@@ -167,8 +167,10 @@ func (p *Program) serveService(serve Serve) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, closeEvents()) }()
-	logger, slogger := p.logs.NewEvents(events)
+	logger, slogger := p.logs.NewEvents(events, &p.output)
+	p.output.ReportTo(logger)
 	return winservice.Serve(p.Name, func(ctx context.Context, ready func(), reload <-chan os.Signal) error {
+		defer p.output.Flush() // here, because Serve ends the process after an error
 		err := serve(ctx, p.newRun(logger, slogger, reload, ready))
 		logFailure(logger, p.Name, err)
 		return err

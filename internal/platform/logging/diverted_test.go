@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/go-kit/log"
 	"github.com/go-kit/log/level"
 )
 
@@ -31,7 +32,7 @@ func TestADivertedLogLosesNoLine(t *testing.T) {
 		filepath.Join(dir, "log"): {2, 4}, filepath.Join(dir, "missing", "log"): {4, 0}, "": {4, 0},
 	} {
 		var terminal strings.Builder
-		d := &Diverted{Terminal: &terminal}
+		d := &Diverted{Terminal: log.NewSyncWriter(&terminal)}
 		_, slogger := Flags{level: new("info"), format: new("logfmt")}.New(d)
 		slogger.Info("early")
 		if path != "" {

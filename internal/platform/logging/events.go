@@ -29,8 +29,8 @@ const (
 // maxEvent limits the length of an event. ReportEventW accepts up to 31,839 characters (learn.microsoft.com, ReportEventW, lpStrings).
 const maxEvent = 31000
 
-// NewEvents is like New, but writes each message to the event log.
-func (f Flags) NewEvents(events EventLog) (log.Logger, *slog.Logger) {
+// NewEvents is like New, but writes each message to the event log, through a queue.
+func (f Flags) NewEvents(events EventLog, queue *Queue) (log.Logger, *slog.Logger) {
 	return f.newLoggers(log.LoggerFunc(func(keyvals ...any) error {
 		var line bytes.Buffer
 		if err := f.formatter(&line).Log(keyvals...); err != nil {
@@ -39,11 +39,13 @@ func (f Flags) NewEvents(events EventLog) (log.Logger, *slog.Logger) {
 		text := eventText(line.String())
 		switch {
 		case slices.Contains(keyvals, any(level.ErrorValue())):
-			return events.Error(idError, text)
+			queue.add(func() { _ = events.Error(idError, text) }) // there is no other place left
 		case slices.Contains(keyvals, any(level.WarnValue())):
-			return events.Warning(idWarning, text)
+			queue.add(func() { _ = events.Warning(idWarning, text) })
+		default:
+			queue.add(func() { _ = events.Info(idInfo, text) })
 		}
-		return events.Info(idInfo, text)
+		return nil
 	}))
 }
 

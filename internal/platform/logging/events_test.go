@@ -41,7 +41,8 @@ func parsed(t *testing.T, args ...string) Flags {
 func TestEvents(t *testing.T) {
 	t.Parallel()
 	var s sink
-	logger, slogger := parsed(t).NewEvents(&s)
+	var q Queue
+	logger, slogger := parsed(t).NewEvents(&s, &q)
 	level.Debug(logger).Log("msg", "not wanted")
 	level.Info(logger).Log("msg", "an info")
 	level.Warn(logger).Log("msg", "a warning")
@@ -49,6 +50,7 @@ func TestEvents(t *testing.T) {
 	slogger.Debug("not wanted")
 	slogger.Warn("of a library")
 	slogger.Error("worse of a library")
+	q.Flush()
 	var got []event
 	for _, e := range s.all {
 		_, msg, _ := strings.Cut(e.Line, " msg=")
@@ -69,8 +71,10 @@ func TestEvents(t *testing.T) {
 func TestEventsInJSON(t *testing.T) {
 	t.Parallel()
 	var s sink
-	logger, _ := parsed(t, "--log.format=json", "--log.level=debug").NewEvents(&s)
+	var q Queue
+	logger, _ := parsed(t, "--log.format=json", "--log.level=debug").NewEvents(&s, &q)
 	level.Debug(logger).Log("msg", "wanted")
+	q.Flush()
 	if len(s.all) != 1 || s.all[0].Kind != "info" || !json.Valid([]byte(s.all[0].Line)) {
 		t.Errorf("%+v", s.all)
 	}
