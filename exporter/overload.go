@@ -3,10 +3,10 @@ package exporter
 import "time"
 
 // A starved exporter misses answers that came in time, and its time-outs would raise alerts about healthy servers. It gives no result for
-// such a probe. If that lasts, HypervigilProbesLost fires.
+// such a probe. If that lasts, HypervigilOverloaded fires.
 
 // overloadedText is the answer in place of the result.
-const overloadedText = "Hypervigil is overloaded: the exporter could not run during this probe, so its time-outs prove nothing"
+const overloadedText = "Hypervigil is overloaded: the exporter lacks processor time for this probe, so its time-outs would prove nothing"
 
 // toleratedStall is how much time the exporter may have lost to recent stalls and still report its probes. A shorter stall raises no
 // alert, because an alert needs several failed probes in a row.
@@ -19,6 +19,9 @@ const catchUp = 2 * time.Second
 func (e *Exporter) starved(p *probeRun) bool {
 	since := p.start
 	if slow := time.Since(p.start) >= p.timeout/2; slow {
+		if e.meter.Congested() {
+			return true
+		}
 		since = since.Add(-catchUp)
 	}
 	return e.meter.Starved(since, p.timeout) && e.meter.Load().Lately >= toleratedStall

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -43,20 +44,49 @@ func TestOnlyASlowProbeRightAfterAStallHasNoResult(t *testing.T) {
 		{catchUp, time.Second, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			e := &Exporter{meter: stall.Start()}
-			e.meter.Stop() // from now on, it seems to run only while it is asked
-			run := func(d time.Duration) {
-				for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-					e.meter.Load()
-				}
-			}
-			time.Sleep(4 * time.Second)
-			run(c.after)
+			e := &Exporter{meter: stall.StartWith(sync.OnceFunc(func() { time.Sleep(3900 * time.Millisecond) }))}
+			defer e.meter.Stop()
+			time.Sleep(4*time.Second + c.after)
 			probe := &probeRun{start: time.Now(), timeout: time.Second}
-			run(c.takes)
+			time.Sleep(c.takes)
 			if got := e.starved(probe); got != c.starved {
 				t.Errorf("a probe of %s, %s after a stall: starved = %t, want %t", c.takes, c.after, got, c.starved)
 			}
 		})
 	}
+}
+
+func TestAnOverloadedExporterAsksOnlySQLServers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		e, _ := start(t, &fakeTargets{})
+		e.meter.Stop()
+		e.meter = stall.StartWith(func() { time.Sleep(100 * time.Millisecond) })
+		time.Sleep(stall.Window)
+		for path, want := range map[string]int{
+			probeSQL01: http.StatusOK, "/probe?module=guest&target=hv-cl1/SQL01": http.StatusServiceUnavailable,
+		} {
+			if got := get(e, http.MethodGet, path).Code; got != want {
+				t.Errorf("GET %s = %d, want %d", path, got, want)
+			}
+		}
+	})
+}
+
+func TestNoSlowProbeHasAResultDuringAnOverload(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		e := &Exporter{meter: stall.StartWith(func() { time.Sleep(100 * time.Millisecond) })}
+		defer e.meter.Stop()
+		time.Sleep(stall.Window)
+		probe := &probeRun{start: time.Now(), timeout: 30 * time.Second}
+		time.Sleep(time.Second)
+		if e.starved(probe) {
+			t.Error("a quick probe has no result")
+		}
+		time.Sleep(15 * time.Second)
+		if !e.starved(probe) {
+			t.Error("a slow probe has a result")
+		}
+	})
 }

@@ -48,6 +48,11 @@ func (e *Exporter) serveProbe(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, unknownTarget(g, m, query.Get("target")), http.StatusNotFound)
 		return
 	}
+	if m.Prober != config.ProberMSSQL && e.meter.Congested() { // the little time that is left goes to the SQL Servers
+		g.users.Done()
+		http.Error(w, overloadedText, http.StatusServiceUnavailable)
+		return
+	}
 	logTo := toProgramLog
 	if debug, _ := strconv.ParseBool(query.Get("debug")); debug {
 		logTo = toDebugPage

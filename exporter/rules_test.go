@@ -44,6 +44,8 @@ var absent = map[string]string{
 	`wsfc_vm_unknown{}`:                                      "the lab's own hypervigil.yml does not list VMs without SQL Server",
 	`probe_success{exported_cluster!=""}`:                    "only a Prometheus that renames labels has it",
 
+	`hypervigil_exporter_http_requests_total{handler="/probe", code="503"}`: "the exporter is not overloaded",
+
 	`hyperv_vm_replication_last_success_timestamp_seconds{}`: "no VM of the lab is replicated",
 	`hyperv_vm_replication_state_code{}`:                     "no VM of the lab is replicated",
 	`hyperv_vm_backup_checkpoint_timestamp_seconds{}`:        "no backup of a VM is running",

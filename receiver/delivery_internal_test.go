@@ -49,6 +49,7 @@ func TestWhyTheHeartbeatStops(t *testing.T) {
 		"a slow write":            {state: incident.State{LastWatchdog: now, Unwritten: &incident.Unwritten{Since: now}}, want: ledgerStalls},
 		"a full disk":             {state: full, want: ledgerUnwritten},
 		"an overload pages":       {state: incident.State{LastWatchdog: now, Overloaded: time.Minute}},
+		"the driver is stuck":     {state: incident.State{LastWatchdog: now, StuckSince: now}, want: driverStuck},
 		"a page waits 1 min":      {state: well, delivery: overview.Delivery{UnreachedSince: ago(1)}},
 		"a page waits 2 min":      {state: well, delivery: overview.Delivery{UnreachedSince: ago(2)}, want: pagesUnreached},
 		"the only channel fails":  {state: well, delivery: through(failingMail(ago(2))), want: pagesUnreached},
@@ -115,6 +116,9 @@ func TestTheAlarmIsCalledOnceAndTheHeartbeatResumes(t *testing.T) {
 			func(b *beating) { b.outbox.Store(new(through(failingMail(time.Now())))) },
 			2, "Mail to dba fails. 530 (!channel). Correct the password.",
 		},
+		"the driver is stuck": {
+			func(b *beating) { b.newest.Store(&incident.State{LastWatchdog: time.Now(), StuckSince: time.Now()}) }, 0, "it is stuck",
+		},
 		"the disk is full, and the probe passes": {
 			func(b *beating) { unwritten(b, &incident.Unwritten{Since: time.Now(), Why: "no space left"}) }, 0, "no space left",
 		},
@@ -131,7 +135,7 @@ func TestTheAlarmIsCalledOnceAndTheHeartbeatResumes(t *testing.T) {
 				t.Errorf("%s: %d heartbeats and the alarms %q, want %d and one with %q", name, beats, alarms, tt.wantBeats, tt.wantText)
 			}
 			b.outbox.Store(&overview.Delivery{})
-			unwritten(b, nil)
+			b.newest.Store(&incident.State{LastWatchdog: time.Now()})
 			b.pass(2, true)
 			if beats, alarms := service.took(); beats != 2 || len(alarms) > 0 {
 				t.Errorf("%s, afterwards: %d heartbeats and the alarms %q, want 2 and none", name, beats, alarms)

@@ -60,6 +60,7 @@ const (
 const (
 	commitRetry = time.Second            // the wait after a failed commit
 	commitHangs = 10 * time.Second       // after so long without an answer, the ledger is shown as not written
+	stuckAfter  = 15 * time.Second       // after so long without a turn of its loop, the driver is shown as stuck
 	pollEvery   = 250 * time.Millisecond // how often the background reads are checked
 	queueLength = 1024                   // how many events can wait for the driver
 )
@@ -93,7 +94,10 @@ type driver struct {
 	unsure bool
 
 	// meter measures the stalls of the process while the driver runs.
-	meter atomic.Pointer[stall.Meter]
+	meter      atomic.Pointer[stall.Meter]
+	startMeter func() *stall.Meter
+	// lastTurn is when the driver last began to wait for an event, which it does at least every pollEvery.
+	lastTurn atomic.Pointer[time.Time]
 	// These two are only for the driver's goroutine.
 	clocksRead time.Time // when the clocks were last compared
 	jumped     time.Time // when a jump of the clock was last noticed
@@ -103,9 +107,10 @@ type driver struct {
 	// failure is why the driver has stopped by itself; nil otherwise. Only a new process can continue.
 	failure atomic.Pointer[error]
 
-	// These two are only for the driver's goroutine.
-	headLogged   uint64 // the sequence of the newest audit entry that was logged
-	headLoggedAt time.Time
+	// These three are only for the driver's goroutine.
+	overloadLogged bool
+	headLogged     uint64 // the sequence of the newest audit entry that was logged
+	headLoggedAt   time.Time
 }
 
 func newDriver(gw func() (Site, func()), commit Commit, state incident.State, logger log.Logger, m *metrics) *driver {
@@ -113,19 +118,20 @@ func newDriver(gw func() (Site, func()), commit Commit, state incident.State, lo
 	d := &driver{
 		gateway: gw, commit: commit, logger: logger, metrics: m, valid: func() bool { return true },
 		ignoredLogged: map[string]bool{}, background: incident.NewBackground(), events: make(chan incident.Event, queueLength), state: m.state,
-		ctx: ctx, cancel: cancel, clocksRead: clock.Now(),
+		ctx: ctx, cancel: cancel, clocksRead: clock.Now(), startMeter: stall.Start,
 	}
 	writing, end := context.WithCancel(context.Background())
 	d.writing = writing
 	context.AfterFunc(ctx, func() { time.AfterFunc(drainTimeout, end) })
 	d.wake = time.AfterFunc(time.Hour, func() { d.send(incident.Ticked{At: now()}) }) // each Wake effect resets it
 	d.state.Store(&state)
+	d.lastTurn.Store(new(time.Now()))
 	return d
 }
 
 // run works until the driver is stopped. first are the effects of the restored state.
 func (d *driver) run(first []incident.Effect) {
-	d.meter.Store(stall.Start())
+	d.meter.Store(d.startMeter())
 	defer func() { d.meter.Swap(nil).Stop() }()
 	defer d.work.Wait()
 	defer d.wake.Stop()
@@ -139,6 +145,7 @@ func (d *driver) run(first []incident.Effect) {
 	poll := time.NewTicker(pollEvery)
 	defer poll.Stop()
 	for {
+		d.lastTurn.Store(new(time.Now()))
 		select {
 		case <-d.ctx.Done():
 			d.drain()
@@ -150,7 +157,7 @@ func (d *driver) run(first []incident.Effect) {
 			if !mayContinue {
 				continue
 			}
-			d.showOverload()
+			d.logOverload()
 			due, _ := d.background.Due(d.state.Load(), time.Now())
 			d.perform(due)
 		}
@@ -231,7 +238,7 @@ func (d *driver) take(ctx context.Context, e incident.Event) error {
 
 var (
 	errStopping = errors.New("the program is stopping")
-	errNotTaken = errors.New("the ledger was not written in time")
+	errNotTaken = errors.New("not processed in time: Hypervigil is overloaded or stuck, or cannot write its ledger")
 )
 
 // crashSent is the point after a command's answer has arrived and before it is processed (crashPoint).
@@ -334,8 +341,11 @@ func (d *driver) store(effects []incident.Effect, e incident.Event) bool {
 	}
 	// A disk that hangs returns no error, so a timer reports it.
 	before := d.state.Load()
+	began := time.Now()
 	hangTimer := time.AfterFunc(commitHangs, func() {
-		d.markUnwritten(before, "no answer for "+commitHangs.String()+" from "+d.ledgerLocation(before))
+		if !d.meter.Load().Starved(began, commitHangs) {
+			d.markUnwritten(before, "no answer for "+commitHangs.String()+" from "+d.ledgerLocation(before))
+		}
 	})
 	defer hangTimer.Stop()
 	for {
@@ -393,6 +403,7 @@ func (d *driver) clearUnwritten() {
 		shown := *state
 		shown.Unwritten = nil
 		shown.WrittenAgain = time.Now()
+		d.lastTurn.Store(&shown.WrittenAgain) // the wait for the ledger must not look like a stuck driver
 		d.state.CompareAndSwap(state, &shown)
 	}
 }

@@ -59,6 +59,7 @@ func (d *driver) checkEarly(e incident.CheckEarly) {
 		return
 	case <-time.After(time.Until(e.NotBefore)):
 	}
+	d.yield()
 	d.query(e.Query.Limit()+readMargin, func(ctx context.Context, s Site) incident.Event {
 		snap := s.Read(ctx, e.Query)
 		return incident.CheckedEarly{At: now(), VM: e.Query.VM, Instance: e.Instance, Snapshot: snap}
@@ -134,6 +135,7 @@ func (d *driver) verifyIdentity(vm evidence.VM) {
 }
 
 func (d *driver) pollVM(query evidence.Query) {
+	d.yield()
 	d.query(query.Limit(), func(ctx context.Context, s Site) incident.Event {
 		stats := s.PollVM(ctx, query)
 		stats.VM = query.VM

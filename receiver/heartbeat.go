@@ -29,8 +29,7 @@ const (
 // that service pages someone. An optional alarm URL is called with the reason, again and again until a call succeeds or the
 // heartbeat resumes.
 //
-// It has its own goroutine and only reads the newest state, so that no step waits for it. A driver that hangs processes no
-// Watchdog, and so stops the calls after three minutes as well.
+// It has its own goroutine and only reads the newest state, so that no step waits for it.
 type heartbeat struct {
 	config func() *config.Config
 	state  func() *incident.State
@@ -211,6 +210,7 @@ func (h *heartbeat) probeLedger(ctx context.Context) {
 	switch {
 	case err == nil:
 		h.probeFailure = nil
+	case ctx.Err() != nil && h.state().Overloaded > 0: // the time-out says nothing about the ledger
 	case h.probeFailure == nil:
 		h.probeFailure = &incident.Unwritten{Since: time.Now(), Why: err.Error()}
 	}

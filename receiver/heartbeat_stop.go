@@ -39,6 +39,7 @@ const (
 	awaitsWatchdog  stopReason = "no Watchdog has arrived yet"
 	ledgerStalls    stopReason = "a write to the ledger has failed or hangs"
 	ledgerUnwritten stopReason = "the ledger cannot be written"
+	driverStuck     stopReason = "Hypervigil is stuck"
 	watchdogMissing stopReason = "the alert Watchdog is missing"
 	pagesUnreached  stopReason = "pages reach nobody"
 )
@@ -69,6 +70,8 @@ func (v vitals) stopReason() stopReason {
 	switch {
 	case unwritten != nil && v.now.Sub(unwritten.Since) >= ledgerWait:
 		return ledgerUnwritten
+	case !v.state.StuckSince.IsZero():
+		return driverStuck
 	case noWatchdog && v.justResumed:
 		return awaitsWatchdog
 	case noWatchdog:
@@ -89,6 +92,8 @@ func (v vitals) alarmText() string {
 	case ledgerUnwritten:
 		return "the ledger cannot be written, so failed SQL Servers are not recovered automatically. The error is: " +
 			display.Cut(v.unwritten().Why, maxAlarmDetail)
+	case driverStuck:
+		return "it is stuck, so failed SQL Servers are not recovered automatically. Restart it."
 	case watchdogMissing:
 		return v.watchdogText()
 	case pagesUnreached:
@@ -110,6 +115,8 @@ func (v vitals) watchdogText() string {
 	}
 	if v.unwritten() != nil {
 		advice = "The ledger cannot be written: check Hypervigil's disk first."
+	} else if v.state.Overloaded > 0 {
+		advice = "Hypervigil is overloaded: check the processors and the memory of its machine."
 	}
 	return problem + ". Alerts may not arrive, so failed SQL Servers are not recovered automatically. " + advice
 }

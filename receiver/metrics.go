@@ -79,7 +79,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	}
 	m.initLabels()
 	r.MustRegister(m.ledgerErrors, m.headErrors, m.denied, m.stages, m.escalations, m.refused, m.ignored, m.incidents, m.commands,
-		m.leftOut, m.readAge, m.toCommand, m.heartbeat, newStateCollector(m.state.Load))
+		m.leftOut, m.readAge, m.toCommand, m.heartbeat)
 	return m
 }
 

@@ -25,7 +25,7 @@ type stateCollector struct {
 	// What holds recovery back.
 	latched, serviceLatched, transition, lastStorm, stormBrakeEngaged, pauses, lost *prometheus.Desc
 	// The receiver itself.
-	ready, watchdog, deadManEngaged *prometheus.Desc
+	ready, stuck, overloaded, watchdog, deadManEngaged *prometheus.Desc
 	// The ledger.
 	auditLast, auditHead, auditBytes, closed, closedBytes *prometheus.Desc
 	// The readiness checks of the VMs.
@@ -58,8 +58,10 @@ func newStateCollector(state func() *incident.State) *stateCollector {
 			"1 while automatic recovery of this Windows service is off until a failed action is acknowledged. SQL Server is not affected.",
 			"cluster", "vm", "service"),
 		ready: desc("receiver_ready",
-			"1 when the hold-off is over, the clusters were read, every VM is verified and the receiver is not overloaded."),
-		latched: desc("vm_latched", "1 while automatic recovery of this VM is off until a failed action is acknowledged.", "cluster", "vm"),
+			"1 when the hold-off is over, the clusters were read, every VM is verified and the receiver is neither stuck nor overloaded."),
+		stuck:      desc("receiver_stuck", "1 while the part that decides has not responded for 15 s, and the ledger is not the reason."),
+		overloaded: desc("receiver_overloaded", "1 while the receiver lacks processor time or memory."),
+		latched:    desc("vm_latched", "1 while automatic recovery of this VM is off until a failed action is acknowledged.", "cluster", "vm"),
 		transition: desc("guest_in_transition",
 			"1 while a guest that does not answer is given time, because within the last 30 min it reported a shutdown, an update, or an update "+
 				"that waits for a restart.",
@@ -154,6 +156,8 @@ func (c *stateCollector) Collect(ch chan<- prometheus.Metric) {
 		c.collectVMs(gauge, s, now)
 		c.collectHolds(gauge, s, now)
 		c.collectLedger(gauge, s)
+		gauge(c.stuck, number(!s.StuckSince.IsZero()))
+		gauge(c.overloaded, number(s.Overloaded > 0))
 		whyNotReady := s.Ready(now)
 		ready = len(whyNotReady) == 0
 		lastWatchdog = s.LastWatchdog

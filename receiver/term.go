@@ -61,10 +61,11 @@ func (r *Receiver) newTerm(epoch uint64) (*term, error) {
 	}
 	m := newMetrics(t.metrics)
 	t.driver = newDriver(r.gateway.acquire, t.committer.Commit, state, log.With(o.Logger, "component", "driver"), m)
+	t.metrics.MustRegister(newStateCollector(t.driver.measured))
 	t.recorder = newRecorder(r.configuration().Receiver.Ledger, log.With(o.Logger, "component", "recorder"),
 		func(why string) { m.leftOut.WithLabelValues(why).Inc() })
 	t.driver.recorder = t.recorder
-	t.heartbeat = newHeartbeat(r.configuration, t.driver.state.Load, t.commit, caller(http.ProxyFromEnvironment),
+	t.heartbeat = newHeartbeat(r.configuration, t.driver.measured, t.commit, caller(http.ProxyFromEnvironment),
 		log.With(o.Logger, "component", "heartbeat"), t.metrics)
 	t.heartbeat.delivery = t.delivery
 	t.separate = &separateChannels{config: r.configuration}

@@ -15,7 +15,7 @@ import (
 var notices = []string{
 	"SQLServerUnreachable", "SQLServerFaultUnknown", "HypervigilModuleMissing", "HypervigilStandbyDown", "SQLServerGuestRestarting", "HypervigilCollectorBlind", "HypervigilCredentialRefused",
 	"HypervigilCertificateRefused", "HypervigilWrongMachine", "HypervigilCertificateExpires", "HypervigilClusterBlind", "HypervigilTargetsMissing", "HypervigilProbesLost",
-	"HypervigilExporterDown",
+	"HypervigilExporterDown", "HypervigilOverloaded", "HypervigilStuck",
 	"HypervigilReceiverDown", "HypervigilNoLeader", "HypervigilReceiverNotReady", "HypervigilRescueNotReady", "HypervigilConfigReloadFailed", "HypervigilNotificationsMissing",
 	"HypervigilNotificationsRefused", "HypervigilLedgerNotWritten", "HypervigilLedgerLossUnnoticed", "HypervigilIncidentEscalated", "HypervigilIncidentProposed", "SQLServerStillDown",
 	"HypervigilVMLatched", "HypervigilStormBrake", "HypervigilRulesLate", "HypervigilRulesFailed", "HypervigilNotificationsDropped", "Watchdog",
@@ -402,6 +402,15 @@ func noticeScenarios(timing Timing) []scenario {
 		story("every scrape of a target is lost", with(healthy(), func(f *fakeCluster) {
 			f.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), lost, "")
 		}), repaired(4*minute), unanswered("job", "mssql_availability", "cluster", "hv-cl1", "vm", "SQL01", "sql_instance", "PAYROLL")),
+		story("scrapes are lost because Hypervigil is overloaded", with(healthy(), func(f *fakeCluster) {
+			f.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), lost, "")
+			f.programs(well.scrape, receiver(own{"hypervigil_receiver_overloaded{}": between(fault, time.Hour, 1, 0)}).scrape)
+		}), repaired(4*minute), notice("HypervigilOverloaded", "critical", fault+90*time.Second, 0)),
+		story("Hypervigil is overloaded after scrapes were lost", with(healthy(), func(f *fakeCluster) {
+			f.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), lost, "")
+			f.programs(well.scrape, receiver(own{"hypervigil_receiver_overloaded{}": between(fault+minute, time.Hour, 1, 0)}).scrape)
+		}), repaired(4*minute), notice("HypervigilOverloaded", "critical", fault+150*time.Second, 0),
+			unanswered("job", "mssql_availability", "cluster", "hv-cl1", "vm", "SQL01", "sql_instance", "PAYROLL")),
 		story("every scrape of the cluster's view is lost", with(healthy(), func(f *fakeCluster) {
 			f.cluster = during(fault, repaired(3*minute), lost, "")
 		}), repaired(4*minute), unanswered("job", "wsfc", "cluster", "hv-cl1")),
@@ -577,6 +586,18 @@ func noticeScenarios(timing Timing) []scenario {
 			ledgerNotWritten(fault+75*time.Second, risingUntil(3*minute)-4*minute)),
 		reported("the ledger's disk hangs", 3*minute, 3*minute, own{`hypervigil_receiver_notifications_total{result="unavailable"}`: rising(3 * minute)},
 			ledgerNotWritten(fault+75*time.Second, risingUntil(3*minute)-4*minute)),
+		reported("the receiver is overloaded, and refuses notifications", 6*minute, 0, own{
+			"hypervigil_receiver_overloaded{}":                              between(fault, repaired(3*minute), 1, 0),
+			`hypervigil_receiver_notifications_total{result="unavailable"}`: rising(2 * minute),
+		}, notice("HypervigilOverloaded", "critical", fault+90*time.Second, repaired(3*minute+45*time.Second)-timing.TellEvaluation).inRange()),
+		reported("the receiver is overloaded for 30 s", 3*minute, 0, own{"hypervigil_receiver_overloaded{}": between(fault, fault+minute/2, 1, 0)}),
+		story("the exporter discards a fifth of its probes", quiet().programs(discarding(fault+minute, 4).scrape, receiver(nil).scrape), fault+4*minute,
+			notice("HypervigilOverloaded", "critical", fault+3*minute, 0).inRange()),
+		story("the exporter discards few probes", quiet().programs(discarding(fault+minute, 19).scrape, receiver(nil).scrape), fault+4*minute),
+		reported("the receiver is stuck, and refuses notifications", 3*minute, minute, own{
+			"hypervigil_receiver_stuck{}":                                   between(fault, repaired(3*minute), 1, 0),
+			`hypervigil_receiver_notifications_total{result="unavailable"}`: rising(2 * minute),
+		}, notice("HypervigilStuck", "critical", fault+minute, repaired(3*minute), "instance", receiverAt)),
 		reported("one write of the ledger is slow", 3*minute, 0,
 			own{"hypervigil_receiver_ledger_errors_total{}": risen(3), `hypervigil_receiver_notifications_total{result="unavailable"}`: risen(2)}),
 		reported("the file beside the ledger cannot be written", 6*minute, 0,
@@ -641,6 +662,14 @@ func stoppedBecause(cause string, from, until time.Duration) own {
 		series("hyperv_guest_service_exit_code", append(of, "role", "engine", "cluster", "hv-cl1")...):                  is(0),
 		series("hyperv_guest_service_start_mode", append(of, "role", "engine", "mode", "auto", "cluster", "hv-cl1")...): is(1),
 	}
+}
+
+// discarding is an exporter that, from the fault on, answers one probe a second with 503, and so many others with a result.
+func discarding(fault time.Duration, others float64) own {
+	return exporter(own{
+		`hypervigil_exporter_http_requests_total{handler="/probe",code="503"}`: func(t time.Duration) float64 { return max(0, t-fault).Seconds() },
+		`hypervigil_exporter_http_requests_total{handler="/probe",code="200"}`: func(t time.Duration) float64 { return others * t.Seconds() },
+	})
 }
 
 func ledgerNotWritten(from, until time.Duration) alert {

@@ -9,6 +9,7 @@
 package stall
 
 import (
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -25,6 +26,8 @@ const (
 	Window = 30 * time.Second
 	// overloadHold is how long Overloaded stays true after the last stall, so that it does not flap.
 	overloadHold = 10 * time.Second
+	// moment is the time that Congested looks at.
+	moment = 5 * time.Second
 	// retention is how long a stall is remembered. It is longer than any reading takes.
 	retention = 5 * time.Minute
 )
@@ -60,13 +63,18 @@ type Meter struct {
 	stop func()
 
 	mu        sync.Mutex
-	lastAwake time.Time // when the process was last seen running
+	lastAwake time.Time // when the Meter's goroutine last had its turn
 	stalls    List
 	overload  Stall // see Load.Last
 }
 
 // Start begins to measure.
-func Start() *Meter {
+func Start() *Meter { return StartWith(runtime.Gosched) }
+
+// StartWith is Start with the function that waits for a processor. Go runs a goroutine at once if its timer fires, but one whose answer
+// has arrived waits behind all others. So a timer can be on time in a process that is seconds behind. Gosched joins that queue, and so
+// shows what /sched/latencies samples, and also when it happened.
+func StartWith(awaitTurn func()) *Meter {
 	quit := make(chan struct{})
 	var work sync.WaitGroup
 	m := &Meter{lastAwake: time.Now()}
@@ -75,15 +83,15 @@ func Start() *Meter {
 		work.Wait()
 	})
 	work.Go(func() {
-		ticker := time.NewTicker(tick)
-		defer ticker.Stop()
 		for {
 			select {
 			case <-quit:
 				return
-			case <-ticker.C:
+			case <-time.After(tick):
+				awaitTurn()
 				m.mu.Lock()
-				m.recordAwake(time.Now())
+				m.recordStall(time.Now())
+				m.lastAwake = time.Now()
 				m.mu.Unlock()
 			}
 		}
@@ -98,13 +106,12 @@ func (m *Meter) Stop() {
 	}
 }
 
-// recordAwake records that the process runs, and a stall if that is later than expected. Since and Load call it too, because after a stall
-// the timer of a time-out may fire before the Meter's ticker. The caller holds m.mu.
-func (m *Meter) recordAwake(now time.Time) {
+// recordStall records or extends a stall if the Meter's goroutine is late. Since and Load call it too, because the timer of a time-out may
+// fire before that goroutine has its turn. The caller holds m.mu.
+func (m *Meter) recordStall(now time.Time) {
 	due := m.lastAwake.Add(tick)
-	m.lastAwake = now
 	if now.Sub(due) >= minStall {
-		m.stalls = slices.DeleteFunc(m.stalls, func(s Stall) bool { return now.Sub(s.To) > retention })
+		m.stalls = slices.DeleteFunc(m.stalls, func(s Stall) bool { return now.Sub(s.To) > retention || s.From.Equal(due) })
 		m.stalls = append(m.stalls, Stall{From: due, To: now})
 		if m.stalls.Within(now.Add(-Window), now) >= Window/3 {
 			if !m.overloaded(due) {
@@ -124,7 +131,7 @@ func (m *Meter) Since(t time.Time) List {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.recordAwake(time.Now())
+	m.recordStall(time.Now())
 	first := slices.IndexFunc(m.stalls, func(s Stall) bool { return s.To.After(t) })
 	if first < 0 {
 		return nil
@@ -136,6 +143,15 @@ func (m *Meter) Since(t time.Time) List {
 // waits with their own time-outs, all within limit.
 func (m *Meter) Starved(began time.Time, limit time.Duration) bool {
 	return m.Since(began).Within(began, time.Now()) >= max(minStarvation, limit/3)
+}
+
+// Congested reports whether the process is overloaded and still falls behind: stalls have taken a third of the last 5 s. The stall
+// with which the overload began does not count, so one long pause is no congestion.
+func (m *Meter) Congested() bool {
+	load := m.Load()
+	from := time.Now().Add(-moment)
+	further := slices.DeleteFunc(m.Since(from), func(s Stall) bool { return s.From.Equal(load.Last.From) })
+	return load.Overloaded && further.Within(from, time.Now()) >= moment/3
 }
 
 // Load is what a Meter has measured.
@@ -156,6 +172,6 @@ func (m *Meter) Load() Load {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
-	m.recordAwake(now)
+	m.recordStall(now)
 	return Load{Lately: m.stalls.Within(now.Add(-Window), now), Overloaded: m.overloaded(now), Last: m.overload}
 }

@@ -28,6 +28,7 @@ func TestOverloadBeginsAndEnds(t *testing.T) {
 			for range total / gap {
 				time.Sleep(gap)
 				l = m.Load()
+				m.lastAwake = time.Now()
 			}
 			return l
 		}
@@ -49,4 +50,31 @@ func TestOverloadBeginsAndEnds(t *testing.T) {
 			t.Errorf("a minute after a pause at %s: %+v, want its 330 s", paused, l)
 		}
 	})
+}
+
+// In a process with too much work, timers are on time, and some goroutine always runs.
+func TestTheWaitForAProcessorIsLostTime(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		wait, lasts           time.Duration
+		overloaded, congested bool
+	}{
+		"a busy machine":   {wait: 90 * time.Millisecond, lasts: time.Minute},
+		"a burst":          {wait: 300 * time.Millisecond, lasts: 8 * time.Second},
+		"too much work":    {wait: 300 * time.Millisecond, lasts: 20 * time.Second, overloaded: true, congested: true},
+		"a single pause":   {wait: time.Minute, lasts: time.Minute, overloaded: true},
+		"hardly any turns": {wait: 20 * time.Second, lasts: 55 * time.Second, overloaded: true, congested: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := StartWith(func() { time.Sleep(tt.wait) })
+			defer m.Stop()
+			for range tt.lasts / (10 * time.Millisecond) {
+				time.Sleep(10 * time.Millisecond)
+				m.Load()
+			}
+			if overloaded, congested := m.Load().Overloaded, m.Congested(); overloaded != tt.overloaded || congested != tt.congested {
+				t.Errorf("%s: overloaded = %t, congested = %t, want %t and %t", name, overloaded, congested, tt.overloaded, tt.congested)
+			}
+		})
+	}
 }

@@ -8,8 +8,11 @@ import (
 	"github.com/hypervigil/hypervigil/internal/recovery/guard"
 )
 
-// Overload says that the receiver is overloaded; empty if it is not.
-func (s *State) Overload() string {
+// Behind says that the receiver is stuck or overloaded; empty if it is neither.
+func (s *State) Behind() string {
+	if !s.StuckSince.IsZero() {
+		return "Hypervigil is stuck: the part that decides about recovery does not respond"
+	}
 	if s.Overloaded == 0 {
 		return ""
 	}
@@ -17,13 +20,13 @@ func (s *State) Overload() string {
 		" of the last " + display.Duration(stall.Window)
 }
 
-// ReadinessOf is the readiness of a VM as operators see it. While the receiver is overloaded, no action is ready.
+// ReadinessOf is the readiness of a VM as operators see it. While the receiver is stuck or overloaded, no action is ready.
 func (s *State) ReadinessOf(vm VM) Readiness {
 	readiness := vm.Readiness
-	if s.Overloaded == 0 {
+	if s.Behind() == "" {
 		return readiness
 	}
-	overloaded := guard.Verdict{Guard: "load", Name: "load of Hypervigil", Outcome: guard.Hold, Reason: "overloaded", Detail: s.Overload()}
+	overloaded := guard.Verdict{Guard: "load", Name: "load of Hypervigil", Outcome: guard.Hold, Reason: "overloaded", Detail: s.Behind()}
 	readiness.Rungs = slices.Clone(readiness.Rungs)
 	for n := range readiness.Rungs {
 		rung := &readiness.Rungs[n]

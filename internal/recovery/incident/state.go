@@ -44,11 +44,14 @@ type State struct {
 	// NoPrometheusSince is the last sign of life of Prometheus if the next one is overdue. Only the state that people see has it, because no
 	// decision depends on it.
 	NoPrometheusSince time.Time
-	// Overloaded is how much of the last stall.Window the receiver could not run, if that is too much. The driver sets it.
-	// No decision depends on it.
+	// Overloaded is how much of the last stall.Window the receiver could not run, if that is too much. Only the state that people see
+	// has it.
 	Overloaded time.Duration
 	// Stalled is when the receiver was last overloaded or paused. Only the state that people see has it.
 	Stalled stall.Stall
+	// StuckSince is when the driver last worked, if that is too long ago and the ledger is not the reason. Only the state that people see
+	// has it.
+	StuckSince time.Time
 	// Queries numbers the readings, so that a late answer is recognized.
 	Queries uint64
 	wake    time.Time // the newest requested Wake
@@ -187,14 +190,14 @@ func (s *State) policy(vm *config.VirtualMachine) *config.Policy {
 	return s.Config.Policy(vm)
 }
 
-// Ready lists what is missing before a command would be possible: a ledger that can be written, a receiver that is not overloaded, the end
-// of the hold-off, the samples (G13) and the VMs' identities (G33).
+// Ready lists what is missing before a command would be possible: a ledger that can be written, a receiver that is neither stuck nor
+// overloaded, the end of the hold-off, the samples (G13) and the VMs' identities (G33).
 func (s State) Ready(now time.Time) (missing []string) {
 	if s.Unwritten != nil {
 		missing = append(missing, "the ledger cannot be written: "+s.Unwritten.Why)
 	}
-	if s.Overloaded > 0 {
-		missing = append(missing, s.Overload())
+	if behind := s.Behind(); behind != "" {
+		missing = append(missing, behind)
 	}
 	return slices.Concat(missing, s.Starting(now), s.Unverified(), s.UnverifiedServers())
 }

@@ -116,8 +116,8 @@ func (c *clusterBuilder) quorum(cl *config.Cluster, seen incident.Seen) (State, 
 		}
 		return Healthy, ""
 	}
-	// While the receiver cannot write its ledger or is overloaded, a missing reading says nothing about the cluster.
-	missesAnswers := c.s.Unwritten != nil || c.s.Overloaded > 0
+	// While the receiver cannot write its ledger, is stuck or is overloaded, a missing reading says nothing about the cluster.
+	missesAnswers := c.s.Unwritten != nil || c.s.Behind() != ""
 	switch {
 	case missesAnswers && !seen.At.IsZero():
 		return Unknown, "Not read since " + display.Clock(seen.At, c.now)

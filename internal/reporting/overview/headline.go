@@ -22,11 +22,13 @@ func headline(o *Overview) Headline {
 	case o.VMs.Total == 0:
 		return Headline{State: Unknown, Title: "No VMs are configured", Text: "Add your machines to hypervigil.yml, and run: " + reloadCommand}
 	case !own.UnwrittenSince.IsZero():
-		return own.ledgerHeadline("Hypervigil cannot write its ledger")
+		return own.ownHeadline("Hypervigil cannot write its ledger")
+	case !own.StuckSince.IsZero():
+		return own.ownHeadline("Hypervigil is stuck")
 	case needingOperator > 0:
 		return o.operatorHeadline(needingOperator, unreported)
 	case own.LedgerLost:
-		return own.ledgerHeadline("Automatic recovery is off: the ledger may be incomplete")
+		return own.ownHeadline("Automatic recovery is off: the ledger may be incomplete")
 	case own.Overloaded:
 		return Headline{State: NotReady, NeedsOperator: true, Title: "Hypervigil is overloaded", Text: overloadAdvice}
 	case unreported != nil && unreported.NeedsOperator:
@@ -96,7 +98,7 @@ func (c Cause) yieldsTo(unreported *Headline) bool {
 	return c.Affected[0].Service != "" && !unreported.ofServices
 }
 
-func (h Hypervigil) ledgerHeadline(title string) Headline {
+func (h Hypervigil) ownHeadline(title string) Headline {
 	return Headline{State: NotReady, NeedsOperator: true, Title: title, Text: h.Text, Repeats: Repeats{Hypervigil: true}}
 }
 

@@ -48,7 +48,7 @@ func hypervigil(s *incident.State, now time.Time) Hypervigil {
 	return h
 }
 
-// needsRepair describes a fault of Hypervigil's ledger, its machine or Prometheus. It is false if there is none.
+// needsRepair describes a fault of Hypervigil itself, its ledger, its machine or Prometheus. It is false if there is none.
 func needsRepair(s *incident.State, now time.Time) (Hypervigil, bool) {
 	h := Hypervigil{State: NotReady, NeedsOperator: true}
 	switch {
@@ -56,13 +56,16 @@ func needsRepair(s *incident.State, now time.Time) (Hypervigil, bool) {
 		h.UnwrittenSince = s.Unwritten.Since.UTC()
 		h.Text = "Hypervigil has sent no commands since " + display.Clock(s.Unwritten.Since, now) + ", because it cannot write its ledger: " +
 			display.Cut(s.Unwritten.Why, maxWhy)
+	case !s.StuckSince.IsZero():
+		h.StuckSince = s.StuckSince.UTC()
+		h.Text = s.Behind() + ". It has recovered nothing since " + display.Clock(s.StuckSince, now) + ". Restart Hypervigil."
 	case s.LedgerLost():
 		h.LedgerLost = true
 		h.Text = "Hypervigil sends no commands, because " + s.Pauses[guard.LostLedger].Reason + ": " +
 			display.Program + " resume " + guard.LostLedger
 	case s.Overloaded > 0: // Prometheus may only seem to be silent
 		h.Overloaded = true
-		h.Text = s.Overload() + ". " + overloadAdvice
+		h.Text = s.Behind() + ". " + overloadAdvice
 	case !s.NoPrometheusSince.IsZero():
 		h.NoPrometheusSince = s.NoPrometheusSince.UTC()
 		h.Text = noPrometheus(s.NoPrometheusSince, now) + ". " + noRecovery

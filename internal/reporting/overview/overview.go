@@ -198,6 +198,8 @@ type Hypervigil struct {
 	Unnotified []string `json:"unnotified,omitempty"`
 	// UnwrittenSince is since when the ledger cannot be written. Nothing is decided in this time.
 	UnwrittenSince time.Time `json:"ledger_unwritten_since,omitzero"`
+	// StuckSince is since when nothing is decided, for another reason than the ledger.
+	StuckSince time.Time `json:"stuck_since,omitzero"`
 	// LedgerLost is true from the loss of the ledger until an operator allows recovery again.
 	LedgerLost bool `json:"ledger_lost,omitempty"`
 	// Overloaded is true while Hypervigil lacks processors or memory.
@@ -356,10 +358,14 @@ func Of(s *incident.State, now time.Time) Overview {
 	open := faults(s, now)
 	actions := recentActionsOf(s, now)
 	o.Causes, o.MoreCauses = causes(s, open, actions, now, maxCauses)
-	if s.Unwritten != nil {
+	if s.Unwritten != nil || !s.StuckSince.IsZero() {
+		why := "it is stuck"
+		if s.Unwritten != nil {
+			why = "it cannot write its ledger"
+		}
 		for n := range o.Causes {
 			o.Causes[n].NeedsOperator = true
-			o.Causes[n].Text = "Hypervigil does nothing about it, because it cannot write its ledger."
+			o.Causes[n].Text = "Hypervigil does nothing about it, because " + why + "."
 		}
 	}
 	o.Healed, o.MoreHealed = ended(s, actions, now, maxEnded)

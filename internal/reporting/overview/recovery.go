@@ -127,7 +127,7 @@ func responseTo(obstacle guard.Verdict, mode config.Mode, allowed bool) string {
 func haltedEverywhere(s *incident.State) bool {
 	noAlerts := s.WatchdogMissing || !s.NoPrometheusSince.IsZero()
 	noLedger := s.Unwritten != nil || s.LedgerLost()
-	return noAlerts || noLedger || s.Overloaded > 0
+	return noAlerts || noLedger || s.Behind() != ""
 }
 
 // addServices adds the obstacles of a VM's services, except those with vmReason, the reason of the VM itself.
