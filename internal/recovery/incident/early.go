@@ -140,7 +140,7 @@ func (st *stepper) checkEarly(vm evidence.VM, instance string, at time.Time) {
 	if instance != evidence.NoInstance && wantsWitness(st.s.VMs.of(vm).early[instance].Snapshots) {
 		query.Fields = append(query.Fields, evidence.FieldWitness)
 	}
-	query.LoginTimeout = st.loginTimeout(query)
+	query.LoginTimeout = st.loginTimeout(query, 0)
 	st.emit(CheckEarly{NotBefore: at, Instance: instance, Query: query})
 }
 

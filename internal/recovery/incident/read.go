@@ -53,13 +53,13 @@ func exporterTimeoutsOf(c *config.Config) exporterTimeouts {
 }
 
 // loginTimeout is how long the logins of a query may take if its own timeout is too short for them; otherwise 0. The databases are read
-// after a second login. A login that takes longer than the policy's health check allows is a hang.
-func (st *stepper) loginTimeout(q evidence.Query) time.Duration {
+// after a second login. A login that takes longer than the policy's health check allows is a hang. Each login gets at least the given time.
+func (st *stepper) loginTimeout(q evidence.Query, least time.Duration) time.Duration {
 	vm, ok := st.s.inventory(q.VM)
 	if !ok {
 		return 0
 	}
-	takes := st.loginTime(vm, q.Instance)
+	takes := max(st.loginTime(vm, q.Instance), least)
 	if slices.Contains(q.Fields, evidence.FieldDatabases) {
 		takes *= 2
 	}
@@ -67,6 +67,19 @@ func (st *stepper) loginTimeout(q evidence.Query) time.Duration {
 		return 0
 	}
 	return takes
+}
+
+// leastLoginTime is how long a login may take that would show the recovery of a SQL Server. The exporter's timeout grows as far.
+func (i *Incident) leastLoginTime() time.Duration {
+	record := i.waitedFor()
+	stops := record != nil && (record.Command.Method == remedy.StopService || record.Command.Method == remedy.TerminateProcess)
+	class := i.class()
+	waitIsEvidence := class.Silent || class.Hangs || class.Starved // a longer wait would delay their confirmation
+	showsRecovery := i.Asked == Verify || i.Asked == Await || !waitIsEvidence
+	if stops || !showsRecovery || i.Fault.OfService() {
+		return 0
+	}
+	return 4 * time.Second
 }
 
 // newQuery is a query about an incident's subject that asks for nothing yet.

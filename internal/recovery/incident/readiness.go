@@ -122,7 +122,7 @@ func (st *stepper) readinessQueries(id evidence.VM, vm *config.VirtualMachine) [
 				query.ExtraTimeout = maxExtraTimeout
 			}
 		}
-		query.LoginTimeout = st.loginTimeout(query)
+		query.LoginTimeout = st.loginTimeout(query, 0)
 		queries = append(queries, query)
 	}
 	return queries

@@ -30,3 +30,17 @@ func TestSlowLoginsAreHealthy(t *testing.T) {
 		t.Errorf("the next VM: %s: %s", i.Phase, i.Summary)
 	}
 }
+
+// TestASlowLoginShowsARecovery: the exporter's timeout grows by itself, so nobody has configured a longer one.
+func TestASlowLoginShowsARecovery(t *testing.T) {
+	t.Parallel()
+	w := newHarness(t, actPolicy)
+	w.warm()
+	w.outage(gateway.SlowLogin, "SQL01", true)
+	w.kill("SQL01")
+	w.fire("SQL01", evidence.Service)
+	w.advance(3 * time.Minute)
+	if i := w.only("SQL01", evidence.Service); i.Phase != incident.Healed || i.HealedBy != incident.ByHypervigil {
+		t.Errorf("%s, healed by %q: %s", i.Phase, i.HealedBy, i.Summary)
+	}
+}

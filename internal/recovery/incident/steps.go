@@ -104,7 +104,7 @@ func (st *stepper) read(i *Incident) {
 	request.Query.Fields = st.s.readable(i.VM, request.Query.Fields)
 	if i.Asked != Send && i.Asked != Capture { // these two keep their own time-outs, because a command waits for them
 		st.extendTimeouts(i, &request.Query)
-		request.Query.LoginTimeout = st.loginTimeout(request.Query)
+		request.Query.LoginTimeout = st.loginTimeout(request.Query, i.leastLoginTime())
 	}
 	st.emit(request)
 }
