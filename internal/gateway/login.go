@@ -78,6 +78,9 @@ func notUp(r evidence.Reading[evidence.Login], attempt sqlserver.Availability) e
 		return unread[evidence.Login](r.At, dial.Other, detail)
 	}
 	r.Value = evidence.Login{Reason: attempt.Reason, ErrorNumber: attempt.ErrorNumber}
+	if !mayBeRunning {
+		r.Value.State = string(attempt.State)
+	}
 	r.Detail = detail
 	return r
 }

@@ -107,7 +107,7 @@ func (vc *vmClients) pollInstance(ctx context.Context, instance string, timeout 
 	poll.login = login(ctx, vc.servers[instance], timeout)
 	// A poll keeps only whether the login worked, and why not.
 	full := poll.login.Value
-	poll.login.Value = evidence.Login{Up: full.Up, Reason: full.Reason, ErrorNumber: full.ErrorNumber}
+	poll.login.Value = evidence.Login{Up: full.Up, Reason: full.Reason, ErrorNumber: full.ErrorNumber, State: full.State}
 	<-workDone
 	return poll
 }

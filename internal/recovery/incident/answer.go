@@ -53,6 +53,7 @@ func (vm *VM) loggedIn(instance string, login evidence.Reading[evidence.Login]) 
 	answer.Login = login
 	answer.Login.Value = evidence.Login{Up: login.Value.Up, Reason: login.Value.Reason, ErrorNumber: login.Value.ErrorNumber}
 	answer.Login.Value.OnPurpose = login.Value.OnPurpose
+	answer.Login.Value.State = login.Value.State
 	switch {
 	case loginWorks(login):
 		if !answer.Failing.IsZero() {

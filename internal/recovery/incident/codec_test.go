@@ -86,6 +86,9 @@ func fill(v reflect.Value, depth int) {
 	if v.Type() == reflect.TypeFor[evidence.Client]() { // names of people stay in memory, and influence none either
 		return
 	}
+	if v.Type() == reflect.TypeFor[evidence.Login]() { // SQL Server's state is only shown
+		defer v.FieldByName("State").SetZero()
+	}
 	if v.Type() == reflect.TypeFor[MaintenanceScope]() { // Step takes the layer from the configuration
 		defer v.FieldByName("Layer").SetZero()
 	}
