@@ -191,17 +191,20 @@ func (o *Overview) pauseHeadline(p Pause) Headline {
 
 // causeHeadline is about a fault that needs no operator, or about a failed action that has switched recovery off.
 func (o *Overview) causeHeadline(c Cause) Headline {
-	if c.State != RecoveryOff {
-		advice := c.NoAction()
-		if n := o.clusterWithDeadNode(); n >= 0 {
-			advice = "A node of " + o.Clusters[n].Name + " is down. " + actSoon
+	if c.State == RecoveryOff {
+		return Headline{
+			State: RecoveryOff, NeedsOperator: true, Incident: c.Incident,
+			Title: "Automatic recovery of " + c.Affected[0].Scope() + " is off", Text: c.Text,
 		}
-		return c.headline(advice + " " + o.others())
 	}
-	return Headline{
-		State: RecoveryOff, NeedsOperator: true, Incident: c.Incident,
-		Title: "Automatic recovery of " + c.Affected[0].Scope() + " is off", Text: c.Text,
+	deadNode := o.clusterWithDeadNode()
+	if deadNode < 0 {
+		return c.headline(c.NoAction() + " " + o.others())
 	}
+	advice := "A node of " + o.Clusters[deadNode].Name + " is down. " + actSoon
+	h := c.headline(advice + " " + o.others())
+	h.Advice = advice
+	return h
 }
 
 // faultlessHeadline is the headline if no SQL Server and no service has a fault.

@@ -112,6 +112,8 @@ type Headline struct {
 	Text          string    `json:"text"`
 	Until         time.Time `json:"until,omitzero"`    // of a pause or a maintenance
 	Incident      string    `json:"incident,omitzero"` // that it is about, if it is one
+	// Advice is the part of Text that asks for something beside the incident, which needs nobody itself.
+	Advice string `json:"advice,omitempty"`
 	// Repeats lets a page say each thing only once.
 	Repeats Repeats `json:"-"`
 	// ofServices says that it is about services without an incident, and about no SQL Server.

@@ -94,6 +94,8 @@ func (p *printer) headline(o overview.Overview) {
 	h := o.Headline
 	paint(p.w, headlineColour(h), func() { p.prose("", dotted(h.Title)) })
 	switch {
+	case h.Advice != "":
+		p.prose("  ", h.Advice)
 	case h.Incident != "": // the list of faults has the text
 	case !h.Until.IsZero():
 		p.prose("  ", "Until "+display.Clock(h.Until, o.At)+". "+h.Text)
@@ -168,7 +170,8 @@ const maxCauses = 5
 // causes explains the most urgent faults.
 func (p *printer) causes(o overview.Overview) {
 	// "No action needed" would be wrong while something else that may concern these VMs needs an operator.
-	otherNeedsOperator := needsOperatorWithoutIncident(o.Headline) || len(o.Calling()) > 0 || o.Headline.State == overview.Degraded
+	headlineAdvises := o.Headline.Advice != "" || o.Headline.State == overview.Degraded
+	otherNeedsOperator := headlineAdvises || needsOperatorWithoutIncident(o.Headline) || len(o.Calling()) > 0
 	for _, c := range o.Causes[:min(len(o.Causes), maxCauses)] {
 		text := dotted(c.Title) + " " + dotted(c.Text)
 		switch {
