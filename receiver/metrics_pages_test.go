@@ -78,6 +78,7 @@ func TestServicesHaveMetricsOfTheirOwn(t *testing.T) {
 	// Without a recovery action in the policy, no safety check finds that the stop was wanted.
 	stopped := incident.Incident{Phase: incident.Reported, Snapshots: []*evidence.Snapshot{{}}}
 	stopped.Snapshots[0].Service.At, stopped.Snapshots[0].Service.Value.State = at, wmi.ServiceStopped
+	stopped.Snapshots[0].Stop.Value.Cause = wmi.StopDeliberate
 	add("B", "W3SVC", evidence.WindowsService, stopped)
 	r := prometheus.NewPedanticRegistry()
 	r.MustRegister(newStateCollector(func() *incident.State { return &state }))
