@@ -52,6 +52,9 @@ func (l HostLists) Replicated() bool {
 	return slices.ContainsFunc(l.All(), func(vm wmi.VirtualMachine) bool { return vm.Replication != "" })
 }
 
+// LacksPartner reports whether the lists have only one copy of a replicated VM.
+func (l HostLists) LacksPartner() bool { return l.Replicated() && len(l.All()) == 1 }
+
 // Silent lists the hosts that did not answer, in alphabetical order.
 func (l HostLists) Silent() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(l)), func(host string) bool { return l[host].Known() })

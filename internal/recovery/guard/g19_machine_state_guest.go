@@ -21,7 +21,11 @@ func CopyNeeds(in *Input, cmd remedy.Command) []evidence.Field {
 // registry can be slow to answer.
 func (in *Input) mayHideCopy() bool {
 	lacksHost := func(snap *evidence.Snapshot) bool { return len(snap.Copies) > 1 && len(snap.Copies.Silent()) > 0 }
-	return in.HostSilent || in.CopyUnseen || slices.ContainsFunc(in.Snapshots, lacksHost)
+	lacksPartner := func(snap *evidence.Snapshot) bool {
+		return len(snap.Copies) == len(in.Hosts) && snap.Copies.LacksPartner()
+	}
+	inSample := in.HostSilent || in.CopyUnseen
+	return inSample || slices.ContainsFunc(in.Snapshots, lacksHost) || slices.ContainsFunc(in.Snapshots, lacksPartner)
 }
 
 // guestRunsOn is part of G19 and G9. A host that was not asked is silent too.
@@ -29,7 +33,7 @@ func (in *Input) guestRunsOn(snap *evidence.Snapshot, host string) Verdict {
 	silent := slices.DeleteFunc(slices.Clone(in.Hosts), func(other string) bool { return snap.Copies[other].Known() })
 	named := func(name string) bool { return snap.GuestHost.Known() && wmi.SameComputer(snap.GuestHost.Value, name) }
 	switch {
-	case len(silent) == 0 && in.CopyUnseen && !named(host):
+	case len(silent) == 0 && snap.Copies.LacksPartner() && !named(host):
 		const text = "the guest does not name %s as its host, so it may be the VM's replica, whose host is not in hypervigil.yml"
 		return hold(reasonUnreadable, in.retrySoon(), text, host).
 			withHint("make sure that only one copy runs; then add the replica's host to hypervigil.yml")

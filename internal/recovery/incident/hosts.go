@@ -133,8 +133,7 @@ func (st *stepper) addHosts(in *guard.Input, id evidence.VM) {
 	in.RanTwiceOn = st.s.Clusters[id.Cluster].ranTwice[id.Name]
 	in.HostSilent = len(st.s.Clusters[id.Cluster].Seen.VMs.Silent()) > 0
 	if vm := st.s.Config.Cluster(id.Cluster).VirtualMachine(id.Name); vm != nil {
-		copies := st.s.Clusters[id.Cluster].Seen.VMs.Of(vm, "")
-		in.CopyUnseen = copies.Replicated() && len(copies.All()) == 1
+		in.CopyUnseen = st.s.Clusters[id.Cluster].Seen.VMs.Of(vm, "").LacksPartner()
 	}
 	if st.s.listedApart(id) {
 		in.Samples = st.s.Clusters[id.Cluster].listings

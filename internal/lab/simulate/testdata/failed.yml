@@ -1011,3 +1011,15 @@
   calm_fault: sql-hang
   ops:
     - {at: 3m, kind: ack}
+- name: the original of a replica that is not listed starts before a sample has shown its host again
+  variant: a replica on a host that is not listed
+  reaches: restart_service, considered
+  seed: 1798789181822194162
+  runs_on: host
+  quirks: [generic-move-error, query-fails-after-move]
+  paced: true
+  ops:
+    - {at: 3m36s, kind: fault, vm: SQL01, what: host-power-off, for: 33.714s}
+    - {at: 3m50.004s, kind: fault, vm: SQL01, what: replica-failover, for: 2m43.149s}
+    - {at: 4m3.332s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: service-crash}
+    - {at: 4m5.881s, kind: ack}
