@@ -118,7 +118,7 @@ func (m *Model) start(v *VM, s *Service, who string) {
 	s.turn++
 	s.State, s.PID, s.Created, s.ExitCode, s.Hung, s.Errs = wmi.ServiceStartPending, m.pid(), m.now, 0, false, false
 	if s.Server != nil {
-		s.Server.Hung, s.Server.Failing = false, ""
+		s.Server.Hung, s.Server.Failing, s.Server.Rejects = false, "", Rejection{}
 		s.Server.Open, s.Server.RollingBack, s.Server.Backup, s.Server.Restore, s.Server.Frozen = time.Time{}, false, false, false, false
 		v.Counts.ServiceStarts = append(v.Counts.ServiceStarts, Count{m.now, "start of " + s.Name, who})
 	}

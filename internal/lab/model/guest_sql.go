@@ -22,6 +22,9 @@ type Server struct {
 	Backup, Restore bool
 	Refuses         bool // it rejects the monitoring password
 	Expired         bool // its certificate has expired
+	// Rejects is its answer to every new login, unless it is zero. LoginTakes is how long that answer or any other takes.
+	Rejects    Rejection
+	LoginTakes time.Duration
 	// Written is the number of rows changed by the open transactions of this run, and Undo of those that the next start must roll back.
 	// While it is Recovering, SQL Server accepts logins, but the database cannot be used before its undo.
 	Written, Undo int

@@ -92,8 +92,8 @@ func TestAVMOnALocalDiskOutlivesItsCluster(t *testing.T) {
 func TestEachLayerTakesOnlyItsFaults(t *testing.T) {
 	t.Parallel()
 	all := slices.Concat(model.Faults(), model.FaultsWithoutCluster())
-	if got := len(model.FaultsOn(config.LayerCluster)); got != len(model.Faults()) {
-		t.Errorf("%d faults fit a cluster, want %d", got, len(model.Faults()))
+	if got, want := len(model.FaultsOn(config.LayerCluster)), len(model.Faults())+len(model.FaultsOfLogins()); got != want {
+		t.Errorf("%d faults fit a cluster, want %d", got, want)
 	}
 	for seed := range uint64(100) {
 		r := rand.New(rand.NewPCG(seed, 0))

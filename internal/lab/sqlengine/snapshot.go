@@ -34,6 +34,9 @@ type Snapshot struct {
 	MemoryLimit    int64         // "max server memory" in bytes; 0 for none
 	Frozen         bool          // writes wait: a backup takes a snapshot, or the disk of the transaction logs does not respond
 	Lacks          Grant         // permissions that the login does not have
+	LoginTakes     time.Duration // how long a login waits for its answer
+	Rejection      int32         // the number of the error that every login gets; 0 for none
+	RejectionText  string
 
 	Databases []Database // system databases first: 1 master, 2 tempdb, 3 model, 4 msdb
 	// Opened is called for each database that a statement opens: with a table or view inside it, the volume of one of its files, or one of

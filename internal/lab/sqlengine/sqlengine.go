@@ -61,6 +61,16 @@ func (e *Engine) Login(ctx context.Context, l tdsserver.Login) *tdsserver.Error 
 		<-ctx.Done()
 		return nil
 	}
+	if s.LoginTakes > 0 {
+		select {
+		case <-time.After(s.LoginTakes):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	if s.Rejection != 0 {
+		return raise(s.Rejection, 14, "%s", s.RejectionText)
+	}
 	if l.Windows && s.NoDomain {
 		return raise(18452, 14, "Login failed. The login is from an untrusted domain.")
 	}
