@@ -2,10 +2,12 @@ package exporter
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/hypervigil/hypervigil/exporter/internal/probe"
+	"github.com/hypervigil/hypervigil/internal/clients/dial"
 	"github.com/hypervigil/hypervigil/internal/config"
 )
 
@@ -15,7 +17,14 @@ type adaptiveTimeout struct {
 	mu       sync.Mutex
 	needed   map[string]time.Duration // by module: how long a probe usually takes
 	answered bool                     // whether a collector of the target has ever succeeded
+	retried  time.Time                // when retryDue was last true; zero after a successful login
 }
+
+// retryEvery limits the additional logins to a SQL Server that hangs.
+const retryEvery = time.Minute
+
+// loginModule is the module whose time-outs raise the alert about a hang.
+const loginModule = "mssql_availability"
 
 // timeoutFactor is how much longer than usual a probe may take.
 const timeoutFactor = 3
@@ -55,23 +64,43 @@ func (a *adaptiveTimeout) note(m *config.Module, outcomes []outcome) {
 // collector has succeeded. The caller holds a.mu.
 //
 // A collector whose machine accepts the connection but answers too late counts with the module's maximum timeout, because a fault may
-// have made the machine slow. The login to SQL Server is an exception once the instance has answered. If its logins suddenly take
-// seconds, that is the fault to report, so the timeout is not raised.
+// have made the machine slow. The login to SQL Server is an exception once the instance has answered. A longer timeout would delay
+// the alert about a hang, so only a login that succeeds raises it: see retryDue.
 func (a *adaptiveTimeout) learnFromOutcomes(m *config.Module, outcomes []outcome) time.Duration {
 	var needed time.Duration
 	for i := range outcomes {
 		o := &outcomes[i]
 		if o.result.Err == nil {
 			a.answered = true
+			if m.Name == loginModule {
+				a.retried = time.Time{}
+			}
 			needed = max(needed, o.duration-o.result.Waited, time.Nanosecond) // never 0, which means unknown
 			continue
 		}
-		loginAnsweredBefore := m.Name == "mssql_availability" && a.answered
+		loginAnsweredBefore := m.Name == loginModule && a.answered
 		if probe.Late(o.reason) && !loginAnsweredBefore {
 			needed = max(needed, m.MaxTimeout())
 		}
 	}
 	return needed
+}
+
+// retryDue reports whether a login that has timed out should be repeated with the longest timeout, to learn whether it is only slow.
+func (a *adaptiveTimeout) retryDue(m *config.Module, outcomes []outcome, now time.Time) bool {
+	late := slices.ContainsFunc(outcomes, func(o outcome) bool {
+		return probe.Late(o.reason) && o.reason != dial.ProviderHung // that is a fault of our driver
+	})
+	if m.Name != loginModule || !late || a.timeout(m) == m.MaxTimeout() {
+		return false
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if now.Sub(a.retried) < retryEvery {
+		return false
+	}
+	a.retried = now
+	return true
 }
 
 // inherit takes over what was learnt with an earlier configuration.

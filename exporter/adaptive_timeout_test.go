@@ -52,3 +52,36 @@ func TestPatience(t *testing.T) {
 		}
 	}
 }
+
+func TestALateLoginIsRepeatedOnlyToLearn(t *testing.T) {
+	t.Parallel()
+	m := config.DefaultModules()[loginModule]
+	m.Name = loginModule
+	late := []outcome{{result: probe.Result{Err: errors.New("no")}, reason: dial.LoginTimeout}}
+	refused := []outcome{{result: probe.Result{Err: errors.New("no")}, reason: dial.Refused}}
+	quick, slow := []outcome{{duration: 20 * time.Millisecond}}, []outcome{{duration: 1500 * time.Millisecond}}
+	var a adaptiveTimeout
+	now := time.Unix(1e9, 0)
+	for _, step := range []struct {
+		name     string
+		after    time.Duration
+		outcomes []outcome
+		want     bool
+	}{
+		{"a login succeeds", 0, quick, false},
+		{"the port is closed", 5 * time.Second, refused, false},
+		{"the first time-out", 5 * time.Second, late, true},
+		{"it hangs", 5 * time.Second, late, false},
+		{"it still hangs a minute later", time.Minute, late, true},
+		{"it is back", 5 * time.Second, quick, false},
+		{"the first time-out after that", 5 * time.Second, late, true},
+		{"the repeated login succeeds", 2 * time.Second, slow, false},
+		{"the timeout cannot grow any more", 5 * time.Second, late, false},
+	} {
+		now = now.Add(step.after)
+		a.note(m, step.outcomes)
+		if got := a.retryDue(m, step.outcomes, now); got != step.want {
+			t.Errorf("%s: retryDue = %t, want %t", step.name, got, step.want)
+		}
+	}
+}

@@ -183,6 +183,11 @@ func (e *Exporter) join(g *generation, m *config.Module, t *target, timeout time
 		// Later scrapes start a new probe.
 		e.runs.remove(key, p)
 		close(p.done)
+		if !e.starved(p) && t.timeouts.retryDue(m, p.outcomes, time.Now()) {
+			retry := newProbeRun(m, t, m.MaxTimeout()) // no scrape waits for it
+			e.run(retry, log.NewNopLogger())
+			t.timeouts.note(m, retry.outcomes)
+		}
 	})
 	return p
 }
