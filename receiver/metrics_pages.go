@@ -15,7 +15,7 @@ import (
 
 // pageMetrics are for the alerting rules that page operators. With them, a page says what is broken and what happens next, and an
 // operator who already works on an incident is not paged.
-type pageMetrics struct{ next, attended, serviceNext, serviceAttended *prometheus.Desc }
+type pageMetrics struct{ next, attended, disproved, serviceNext, serviceAttended *prometheus.Desc }
 
 func newPageMetrics(desc func(name, help string, labels ...string) *prometheus.Desc) pageMetrics {
 	return pageMetrics{
@@ -25,6 +25,9 @@ func newPageMetrics(desc func(name, help string, labels ...string) *prometheus.D
 			"cluster", "vm", "sql_instance", "symptom", "next", "check", "why"),
 		attended: desc("incident_attended_timestamp_seconds",
 			"When an operator acknowledged or took over the open incidents of a SQL Server; - stands for the whole VM. No series if nobody did.",
+			"cluster", "vm", "sql_instance"),
+		disproved: desc("incident_hang_disproved",
+			"1 if a SQL Server with an open incident about a hang accepts the receiver's own logins, which wait longer than the probe.",
 			"cluster", "vm", "sql_instance"),
 		serviceNext: desc("service_incident_next_timestamp_seconds",
 			"When Hypervigil acts on an open incident of a Windows service other than SQL Server at the earliest; 0 if that is not known. The "+
@@ -47,6 +50,9 @@ func (m pageMetrics) collect(gauge gaugeFunc, s *incident.State, now time.Time) 
 		}
 		why := overview.WhyNotRecovered(i, now)
 		gauge(desc, seconds(brief.Until), subj.Cluster, subj.Name, subj.instance, brief.Symptom, brief.Next, brief.Check, why)
+		if i.Fault == evidence.Hang {
+			gauge(m.disproved, number(overview.HangDisproved(s, i, now)), subj.Cluster, subj.Name, subj.instance)
+		}
 	}
 	for subj, at := range attendedSubjects(s) {
 		desc := m.attended

@@ -23,33 +23,50 @@ import (
 // faster, because it keeps the samples in slices, parses each expression once, and remembers answers.
 func inProcess(t *testing.T, tests unitTests) string {
 	t.Helper()
+	every := parseDuration(t, tests.EvaluationInterval)
+	engine := newEngine(t, tests.RuleFiles, every)
+	var wrong strings.Builder
+	for _, u := range tests.Tests {
+		if err := engine.begin(t, u).run(u, every); err != nil {
+			fmt.Fprintf(&wrong, "%s: %v\n", u.Name, err)
+		}
+	}
+	return wrong.String()
+}
+
+// engineWithRules is what the stories of a test share.
+type engineWithRules struct {
+	queries *parsedOnce
+	groups  []rulefmt.RuleGroup
+	known   answers
+}
+
+func newEngine(t *testing.T, files []string, every time.Duration) *engineWithRules {
+	t.Helper()
 	queries := &parsedOnce{Parser: parser.NewParser(parser.Options{}), parsed: map[string]parser.Expr{}}
 	var groups []rulefmt.RuleGroup
-	for _, file := range tests.RuleFiles {
+	for _, file := range files {
 		parsed, errs := rulefmt.ParseFile(file, false, model.UTF8Validation, queries.Parser, promslog.NewNopLogger())
 		if len(errs) > 0 {
 			t.Fatal(errs)
 		}
 		groups = append(groups, parsed.Groups...)
 	}
-	every := parseDuration(t, tests.EvaluationInterval)
 	engine := promql.NewEngine(promql.EngineOpts{
 		MaxSamples: 10_000, Timeout: time.Hour, Parser: queries, // promtool's limit of samples
 		NoStepSubqueryIntervalFn: func(int64) int64 { return every.Milliseconds() },
 	})
-	defer engine.Close()
-	known := answers{engine, queries, maphash.MakeSeed(), map[string]*answered{}}
-	var wrong strings.Builder
-	for _, u := range tests.Tests {
-		samples := newSamples()
-		e := evaluation{t: t, queries: queries, samples: samples, query: known.from(samples)}
-		e.loadSeries(u)
-		e.loadRules(groups)
-		if err := e.run(u, every); err != nil {
-			fmt.Fprintf(&wrong, "%s: %v\n", u.Name, err)
-		}
-	}
-	return wrong.String()
+	t.Cleanup(func() { _ = engine.Close() })
+	return &engineWithRules{queries, groups, answers{engine, queries, maphash.MakeSeed(), map[string]*answered{}}}
+}
+
+// begin loads a story.
+func (r *engineWithRules) begin(t *testing.T, u unitTest) *evaluation {
+	samples := newSamples()
+	e := &evaluation{t: t, queries: r.queries, samples: samples, query: r.known.from(samples)}
+	e.loadSeries(u)
+	e.loadRules(r.groups)
+	return e
 }
 
 // evaluation is the state of Prometheus during one story.
@@ -114,13 +131,8 @@ func (e *evaluation) run(u unitTest, every time.Duration) error {
 		end = max(end, parseDuration(e.t, r.Time))
 	}
 	for at := time.Duration(0); at <= end; at += every {
-		for _, g := range e.groups {
-			g.Eval(e.t.Context(), time.Unix(0, 0).UTC().Add(at))
-			for _, r := range g.Rules() {
-				if err := r.LastError(); err != nil {
-					return fmt.Errorf("%s at %v: %w", r.Name(), at, err)
-				}
-			}
+		if err := e.evaluate(at); err != nil {
+			return err
 		}
 		for _, c := range due[at] {
 			if err := e.checkAlerts(c); err != nil {
@@ -134,6 +146,29 @@ func (e *evaluation) run(u unitTest, every time.Duration) error {
 		}
 	}
 	return nil
+}
+
+// evaluate evaluates all groups once.
+func (e *evaluation) evaluate(at time.Duration) error {
+	for _, g := range e.groups {
+		g.Eval(e.t.Context(), time.Unix(0, 0).UTC().Add(at))
+		for _, r := range g.Rules() {
+			if err := r.LastError(); err != nil {
+				return fmt.Errorf("%s at %v: %w", r.Name(), at, err)
+			}
+		}
+	}
+	return nil
+}
+
+// firing returns all alerts that fire.
+func (e *evaluation) firing() (list []*prometheus.Alert) {
+	for _, named := range e.alerts {
+		for _, r := range named {
+			list = append(list, r.ActiveAlerts()...)
+		}
+	}
+	return slices.DeleteFunc(list, func(a *prometheus.Alert) bool { return a.State != prometheus.StateFiring })
 }
 
 func (e *evaluation) checkAlerts(c check) error {

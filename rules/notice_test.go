@@ -174,6 +174,9 @@ func noticeScenarios(timing Timing) []scenario {
 	unreachable := func(from, until time.Duration) alert {
 		return notice("SQLServerUnreachable", "warning", from, until, "cluster", "hv-cl1", "vm", "SQL01", "sql_instance", "PAYROLL")
 	}
+	unchecked := func(from, until time.Duration) alert {
+		return unreachable(from, until).finding("probe_failure_reason", "collector", "availability")
+	}
 	blind := func(collector, job string, from, until time.Duration, labels ...string) alert {
 		return notice("HypervigilCollectorBlind", "warning", from, until, append([]string{"cluster", "hv-cl1", "collector", collector, "job", job}, labels...)...)
 	}
@@ -360,16 +363,16 @@ func noticeScenarios(timing Timing) []scenario {
 		story("nor that its neighbour's name is not found", with(healthy(), func(f *fakeCluster) {
 			f.sql["SQL01/MSSQLSERVER"] = always(string(dial.Refused))
 			f.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), string(dial.DNS), "")
-		}), repaired(4*minute), blind("availability", "mssql_availability", fault+2*minute, repaired(3*minute), "vm", "SQL01", "sql_instance", "PAYROLL"),
+		}), repaired(4*minute), unchecked(fault+minute, repaired(3*minute)),
 			needed("MSSQLSERVER", 2*minute+moment, 0)),
 		story("what is acted on for an instance has no second alert", with(healthy(), func(f *fakeCluster) {
 			f.errorSets = map[string]at{"SQL01/PAYROLL": always("system 3")}
 			f.sql["SQL01/PAYROLL"] = during(fault, repaired(2*minute), string(dial.QueryTimeout), "")
 		}), repaired(3*minute)),
 
-		story("a permission that is missing for two minutes blinds a collector", with(healthy(), func(f *fakeCluster) {
+		story("a login without the permission for master pages", with(healthy(), func(f *fakeCluster) {
 			f.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), string(dial.Permission), "")
-		}), repaired(4*minute), blind("availability", "mssql_availability", fault+2*minute, repaired(3*minute), "vm", "SQL01", "sql_instance", "PAYROLL")),
+		}), repaired(4*minute), unchecked(fault+minute, repaired(3*minute))),
 		story("a password that is refused has an alert of its own, and no other", with(healthy(), func(f *fakeCluster) {
 			f.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), string(dial.Auth), "")
 		}), repaired(4*minute), notice("HypervigilCredentialRefused", "critical", fault+90*time.Second, repaired(3*minute), "cluster", "hv-cl1", "vm", "SQL01", "sql_instance", "PAYROLL", "job", "mssql_availability")),

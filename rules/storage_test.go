@@ -39,7 +39,7 @@ func serials() []serial {
 	return []serial{
 		fullVolumes(), fillingVolumes(), groupStories(), partStories(), varietyStories(), standaloneStories(), deliveryStories(), accessStories(),
 		stormStories(), layerStories(), hostVolumeStories(), fillingHostVolumes(),
-		groupBackupStories(), slowReplicaStories(), lostVolumeStories(), hiddenStories(),
+		groupBackupStories(), slowReplicaStories(), lostVolumeStories(), hiddenStories(), loginStories(), unlistedStates(),
 	}
 }
 

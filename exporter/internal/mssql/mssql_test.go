@@ -87,10 +87,7 @@ func TestStuckDriver(t *testing.T) {
 
 func TestEveryServerStateHasALabel(t *testing.T) {
 	t.Parallel()
-	for _, s := range []sqlserver.ServerState{
-		sqlserver.StateRunning, sqlserver.StateStarting, sqlserver.StatePaused, sqlserver.StateShuttingDown, sqlserver.StateRestricted,
-		sqlserver.StateExhausted,
-	} {
+	for _, s := range sqlserver.ServerStates() {
 		if !slices.Contains(serverStates, string(s)) {
 			t.Errorf("state %q is not in the set", s)
 		}

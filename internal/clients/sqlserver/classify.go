@@ -36,6 +36,11 @@ const (
 	StateExhausted ServerState = "exhausted"
 )
 
+// ServerStates lists every state except StateUnknown.
+func ServerStates() []ServerState {
+	return []ServerState{StateRunning, StateStarting, StatePaused, StateShuttingDown, StateRestricted, StateExhausted}
+}
+
 // Error is why an attempt failed.
 type Error struct {
 	Target string

@@ -262,8 +262,9 @@ func volumeState(f wmi.VolumeFault) (State, string) {
 	case wmi.VolumeFaultRedirected:
 		return Degraded, "redirected"
 	case wmi.VolumeFaultNone:
+		return Healthy, ""
 	}
-	return Healthy, ""
+	return Unknown, "state unknown"
 }
 
 // vm describes a VM by the most urgent of its SQL Servers, faults and services. It also counts those servers and services.

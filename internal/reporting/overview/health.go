@@ -28,6 +28,8 @@ type Health struct {
 	rereading bool
 	// seeksDomain is set while a SQL Server that has just started cannot verify the account.
 	seeksDomain bool
+	// starting is set while SQL Server rejects logins because it starts.
+	starting bool
 }
 
 const (
@@ -37,6 +39,8 @@ const (
 	silenceGrace = 10 * time.Second
 	// alertLate is how long a SQL Server may be down before its alert should have arrived. After that, nobody but an operator acts.
 	alertLate = 2 * time.Minute
+	// startWait is how long SQL Server may report that it starts, as in the rules.
+	startWait = 10 * time.Minute
 )
 
 // HealthOf is the health of an instance.
@@ -63,6 +67,13 @@ func answering(s *incident.State, id evidence.VM, a incident.Answer, now time.Ti
 	return loginUnanswered(a) && now.Sub(failingSince) < silenceGrace
 }
 
+// HangDisproved reports whether the SQL Server of an incident accepts the receiver's logins, which wait longer than the probe.
+func HangDisproved(s *incident.State, i *incident.Incident, now time.Time) bool {
+	vm, _ := s.VMs.Get(i.VM)
+	a := vm.Answers[i.Instance]
+	return a.Up.After(i.OpenedAt) && answering(s, i.VM, a, now)
+}
+
 // loginFailed reports whether the newest login has failed, or has no result.
 func loginFailed(a incident.Answer) bool { return !a.Login.Known() || !a.Login.Value.Up }
 
@@ -86,7 +97,7 @@ func healthWithoutAnswer(s *incident.State, id evidence.VM, a incident.Answer, n
 	}
 	interrupted := awaitsReading(s, a.Login.At, now)
 	since := " since " + display.Clock(h.Since, now)
-	// The first case that applies counts. Only the first and the last show that the subject is down. All others leave its state unknown.
+	// The first case that applies counts. Only the first and the last two show that the subject is down. All others leave its state unknown.
 	switch {
 	case onHost.State == Down, onHost.State == Unknown && unanswered && !interrupted:
 		h.State = onHost.State
@@ -113,6 +124,10 @@ func healthWithoutAnswer(s *incident.State, id evidence.VM, a incident.Answer, n
 		h.Text = "not read" + since
 	case a.Login.Value.Reason == dial.TCPTimeout, a.Login.Value.Reason == dial.Unreachable: // the network may be the cause
 		h.Text = "no answer" + since
+	case a.Login.Value.State != "":
+		h.State = Down
+		h.Text = "down" + since + ": it is " + strings.ReplaceAll(a.Login.Value.State, "_", " ") + ", and rejects logins"
+		h.starting = a.Login.Value.State == "starting"
 	default:
 		h.State = Down
 		h.Text = "down" + since
@@ -300,6 +315,9 @@ func (u unreportedFault) needsOperator(own Hypervigil, now time.Time) bool {
 	if u.rereading {
 		return false
 	}
+	if u.starting {
+		return now.Sub(u.Since) >= startWait
+	}
 	if u.seeksDomain {
 		return now.Sub(u.Since) >= rulesWait
 	}
@@ -331,7 +349,7 @@ func (u unreportedFault) whyWait(own Hypervigil) string {
 	switch {
 	case u.rereading:
 		return rereading
-	case u.seeksDomain:
+	case u.seeksDomain, u.starting:
 		return "No action needed yet: Hypervigil tries again."
 	case u.Advice != "":
 		return "Unless this ends by itself, you have to act. " + u.Advice

@@ -159,6 +159,9 @@ func (f failure) due(s *incident.State, alerts []Alert, now time.Time) bool {
 	if f.Incident != "" { // if the rules work, they page for the incident
 		return blind && f.incidentNeedsOperator(s, alerts, now)
 	}
+	if f.Health.starting { // the rules page first
+		return now.Sub(f.Health.Since) >= startWait+alertLate
+	}
 	if blind {
 		return now.Sub(f.Health.Since) >= blindWait
 	}

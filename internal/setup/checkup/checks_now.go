@@ -98,6 +98,14 @@ func now() []check {
 			fix: finding.Say("Test the connection from a client:").Run("Test-NetConnection {guest} -Port {port}"),
 		},
 		{
+			name: "LoginsRejected", alert: "SQLServerFaultUnknown",
+			expr:  `max by (cluster, vm, sql_instance) (mssql_server_state{state!="running"} == 1)`,
+			title: "SQL Server runs, but rejects logins.", why: "It starts or stops, is paused or in single-user mode, or has no resources left.",
+			fix: finding.Say("Read its last messages. In the VM, as an administrator:").
+				Run("Get-WinEvent -MaxEvents 20 -FilterHashtable @{LogName='Application'; ProviderName={service}}"),
+			explains: []string{"SQLServerFaultUnknown"},
+		},
+		{
 			name: "SQLServerPagesDamaged", title: "A database has damaged pages.",
 			why: "SQL Server could not read them, or their checksum was wrong (errors 823 and 824).",
 			fix: finding.Say("Keep your old backups. Check the database, and restore the pages from a backup. In SQL Server:").

@@ -55,7 +55,7 @@ func soon() []check {
 		},
 		{
 			name: "NodeDown", needs: config.LayerCluster,
-			expr: `max by (cluster, node) (wsfc_node_state{state="down"}) == 1`, title: "A node is down.",
+			expr: `max by (cluster, node) (wsfc_node_state{state!~"up|paused|unknown"}) == 1`, title: "A node is down.",
 			why: "The other nodes have to carry its VMs, and there is one less for the next failure.",
 			fix: finding.Say("Check its power and its console. If it runs, start its cluster service:").
 				Run("Start-ClusterNode -Cluster {cluster} -Name {node}"),

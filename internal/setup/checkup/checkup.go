@@ -158,6 +158,7 @@ func read(ctx context.Context, c *config.Config, set *clients.Set, progress func
 // conclude makes the findings, the hints, the list of SQL Servers and the list of what could not be read. The order of its steps matters.
 // addMissingReadings and addSilentServers skip the places for which an earlier step has given a reason, and servers reads r.Findings.
 func (r *Report) conclude(c *config.Config, facts discover.Facts, found readings, alerts []alert, checked preflight.Report) {
+	alerts = slices.DeleteFunc(slices.Clone(alerts), found.onlyUnread)
 	r.Findings = findings(c, alerts, found)
 	r.Hints = []Finding{}
 	u := &unread{list: []Finding{}, down: knownToBeDown(alerts), reasons: map[string][]string{}}

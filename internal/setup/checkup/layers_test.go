@@ -71,6 +71,17 @@ func TestACrashWithoutACluster(t *testing.T) {
 	}
 }
 
+func TestASQLServerThatRejectsLogins(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		l, o := start(t, cluster(1, 1).On(config.LayerWindows))
+		inject(t, l, model.Request{Fault: model.LoginRejected, VM: "SQL01", Component: "17142"})
+		reports(t, o, "now LoginsRejected: SQL01")
+		if got := run(t, o).Servers[0].State; got != "paused" {
+			t.Errorf("state = %q, want paused", got)
+		}
+	})
+}
+
 func TestAPhysicalMachineIsNoGuest(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		_, o := start(t, cluster(1, 1).On(config.LayerWindows))

@@ -59,6 +59,19 @@ func (r readings) answers(cluster, vm, instance string) bool {
 		func(s exporter.Sample) bool { return s.Value == 1 })
 }
 
+// onlyUnread reports whether an alert is about a failed login that shows nothing about SQL Server, as with a name that is not found.
+// The report lists such a SQL Server as not checked, with the cause.
+func (r readings) onlyUnread(a alert) bool {
+	if a.name != "SQLServerFaultUnknown" || len(r.of("mssql_up", a.labels)) > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(r.of("probe_failure_reason", a.labels), func(s exporter.Sample) bool {
+		why := dial.Reason(s.Labels["reason"])
+		silent := why == dial.TCPTimeout || why == dial.Unreachable
+		return silent && s.Value == 1 && s.Labels["collector"] == "availability"
+	})
+}
+
 // fullBackups returns the newest full backup of each database of a SQL Server, by SQL Server itself or through VSS.
 func (r readings) fullBackups(labels map[string]string) []exporter.Sample {
 	newest := map[string]exporter.Sample{}
@@ -116,6 +129,11 @@ func (r readings) server(cluster, vm, instance string, found []Finding) Server {
 	}
 	if r.answers(cluster, vm, instance) {
 		s.State = up
+	}
+	for _, reported := range r.of("mssql_server_state", own) {
+		if state := reported.Labels["state"]; reported.Value == 1 && state != "running" {
+			s.State = strings.ReplaceAll(state, "_", " ")
+		}
 	}
 	for _, info := range r.of("mssql_server_info", own) {
 		s.Version = info.Labels["version"]
