@@ -108,6 +108,7 @@ func (r *run) apply(o Op) {
 		}
 	case opFull:
 		if s := v.Server(o.Instance); s != nil && s.Up {
+			r.judge.struck[v.Name]++
 			r.Fill(s, true)
 			if o.What == exhausted {
 				r.Exhaust(s)

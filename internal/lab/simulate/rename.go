@@ -122,6 +122,9 @@ func (r *renaming) healthy() bool {
 			return false
 		}
 	}
+	if runsTwice(r.machine) {
+		return false // the copy with the address may have an ID that was never verified, and only the ID shows a rename (G33)
+	}
 	return r.server.Up && r.run.Model.Node(r.machine.Owner).Powered
 }
 

@@ -1023,3 +1023,29 @@
     - {at: 3m50.004s, kind: fault, vm: SQL01, what: replica-failover, for: 2m43.149s}
     - {at: 4m3.332s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: service-crash}
     - {at: 4m5.881s, kind: ack}
+- name: the judge did not count exhausted workers as the fault for an approved move
+  variant: the remedy of 2010
+  reaches: white_paper, sent
+  seed: 1798790424031210179
+  quirks: [generic-move-error, dead-guest-spins]
+  paced: true
+  ops:
+    - {at: 59.824s, kind: approve, vm: SQL03, what: once, when: OFFERED}
+    - {at: 1m2.629s, kind: full, vm: SQL03, instance: REPORTING, what: exhausted, for: 2m43.04s}
+    - {at: 1m21.477s, kind: heartbeat, vm: SQL03, instance: REPORTING, what: sql-hang, for: 1m41.303s}
+    - {at: 2m8.8s, kind: ack}
+- name: the judge expected that a renamed replica is recognized, although it was never verified
+  variant: modes by fault class
+  seed: 1798790424031204362
+  runs_on: host
+  quirks: [replica-with-own-ids]
+  paced: true
+  ops:
+    - {at: 1s, kind: fault, vm: SQL01, what: host-power-off, for: 15.81s}
+    - {at: 3s, kind: fault, vm: SQL01, what: replica-failover, for: 8m0s}
+    - {at: 1m29.829s, kind: ack}
+  renamed:
+    vm: SQL01
+    brake: pause
+    listed: true
+    restart: true
