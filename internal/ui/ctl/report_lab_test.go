@@ -88,7 +88,8 @@ func TestEachEventOfTheLabIsOneRow(t *testing.T) {
 		`SQL Server SQL01 crashed\|[^;]*Hypervigil started it.*The action helped`,
 		`SQL Server SQL03 hung[^;]*recovered by itself.*would have been needless`,
 		`SQL Server SQL01 hung[^;]*Hypervigil restarted it.*The action helped`,
-		`SQL Server SQL04 crashed\|SQL04: down for 4 min[^;]*ada had approved.*helped, but waiting for the approval cost 4 min`,
+		// The wait begins 1 s after the crash, and ends with the first reading after the approval.
+		`SQL Server SQL04 crashed\|SQL04: down for 4 min[^;]*ada had approved.*helped, but waiting for the approval cost (3 min 59 s|4 min)`,
 		`The job scheduler of SQL03 crashed\|Job scheduler of SQL03: down for 25 min\|.*would have saved about 2\d min`,
 		`Planned maintenance\|SQL01: stopped [^;]*; SQL02: stopped [^;]*Does not count`,
 		`SQL04 was stopped on purpose\|SQL04: stopped for 18 min\|.*Does not count`,
