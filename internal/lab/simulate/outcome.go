@@ -391,7 +391,9 @@ func (r *run) forGood() {
 		}
 		r.notTakenForStopped(&i)
 		r.crashNotTakenForStop(&i)
-		if d, ok := guard.Decide(i.Verdicts); ok && !slices.Contains(lasting()[d.Guard], d.Reason) {
+		d, stopped := guard.Decide(i.Verdicts)
+		neverVerified := d.Guard == "G33" && d.Reason == "unproven" && r.tookOverWithOwnIDs(i.VM.Name)
+		if stopped && !neverVerified && !slices.Contains(lasting()[d.Guard], d.Reason) {
 			r.breaks(comesToAnEnd, "%s is %s for good because of %s %s: %s", i.ID, i.Phase, d.Guard, d.Reason, d.Detail)
 		}
 	}

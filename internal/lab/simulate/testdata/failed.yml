@@ -1049,3 +1049,14 @@
     brake: pause
     listed: true
     restart: true
+- name: the judge expected a recovery of a replica with its own IDs, whose SQL Server hung before it was verified
+  variant: services
+  seed: 1798790696786114125
+  runs_on: host
+  calm_fault: guest-crash
+  quirks: [replica-with-own-ids]
+  paced: true
+  ops:
+    - {at: 4m25.796s, kind: fault, vm: SQL01, what: replica-failover, for: 59.976s}
+    - {at: 4m33.996s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: sql-hang}
+    - {at: 5m33.211s, kind: ack}
