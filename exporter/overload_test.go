@@ -56,7 +56,7 @@ func TestOnlyASlowProbeRightAfterAStallHasNoResult(t *testing.T) {
 	}
 }
 
-func TestAnOverloadedExporterAsksOnlySQLServers(t *testing.T) {
+func TestAnOverloadedExporterAsksNoGuests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		e, _ := start(t, &fakeTargets{})
@@ -65,6 +65,7 @@ func TestAnOverloadedExporterAsksOnlySQLServers(t *testing.T) {
 		time.Sleep(stall.Window)
 		for path, want := range map[string]int{
 			probeSQL01: http.StatusOK, "/probe?module=guest&target=hv-cl1/SQL01": http.StatusServiceUnavailable,
+			"/probe?module=wsfc&target=hv-cl1": http.StatusOK,
 		} {
 			if got := get(e, http.MethodGet, path).Code; got != want {
 				t.Errorf("GET %s = %d, want %d", path, got, want)

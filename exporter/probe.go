@@ -48,7 +48,9 @@ func (e *Exporter) serveProbe(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, unknownTarget(g, m, query.Get("target")), http.StatusNotFound)
 		return
 	}
-	if m.Prober != config.ProberMSSQL && e.meter.Congested() { // the little time that is left goes to the SQL Servers
+	// The little time that is left goes to the SQL Servers. Hosts and clusters are few, and their alerts must not end meanwhile.
+	essential := m.Prober == config.ProberMSSQL || m.Prober == config.ProberHyperV || m.Prober == config.ProberWSFC
+	if !essential && e.meter.Congested() {
 		g.users.Done()
 		http.Error(w, overloadedText, http.StatusServiceUnavailable)
 		return

@@ -339,15 +339,8 @@ func (d *driver) store(effects []incident.Effect, e incident.Event) bool {
 	if len(batch) == 0 {
 		return true
 	}
-	// A disk that hangs returns no error, so a timer reports it.
-	before := d.state.Load()
-	began := time.Now()
-	hangTimer := time.AfterFunc(commitHangs, func() {
-		if !d.meter.Load().Starved(began, commitHangs) {
-			d.markUnwritten(before, "no answer for "+commitHangs.String()+" from "+d.ledgerLocation(before))
-		}
-	})
-	defer hangTimer.Stop()
+	stopWatching := d.watchCommit(d.state.Load())
+	defer stopWatching()
 	for {
 		err := d.commit(d.writing, batch)
 		_, unknown := errors.AsType[*ledger.UnknownError](err)
@@ -355,7 +348,7 @@ func (d *driver) store(effects []incident.Effect, e incident.Event) bool {
 		d.unsure = unknown || stillUnsure
 		switch {
 		case err == nil:
-			hangTimer.Stop() // first, so that it does not fire while the mark is cleared
+			stopWatching() // first, so that it does not fire while the mark is cleared
 			d.clearUnwritten()
 			return true
 		case errors.Is(err, ledger.ErrFenced):
@@ -383,6 +376,25 @@ func (d *driver) store(effects []incident.Effect, e incident.Event) bool {
 		case <-time.After(commitRetry):
 		}
 	}
+}
+
+// watchCommit reports a disk that hangs, because that returns no error. While the process is starved, the delay proves nothing.
+func (d *driver) watchCommit(before *incident.State) (stop func()) {
+	ended := make(chan struct{})
+	timer := time.AfterFunc(commitHangs, func() {
+		for d.meter.Load().Starved(time.Now().Add(-commitHangs), commitHangs) {
+			select {
+			case <-ended:
+				return
+			case <-time.After(time.Second):
+			}
+		}
+		d.markUnwritten(before, "no answer for "+commitHangs.String()+" from "+d.ledgerLocation(before))
+	})
+	return sync.OnceFunc(func() {
+		timer.Stop()
+		close(ended)
+	})
 }
 
 // markUnwritten publishes a copy of state that says that the ledger cannot be written. It does nothing if state was replaced meanwhile.

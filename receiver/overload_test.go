@@ -91,7 +91,8 @@ func TestASlowWriteIsBlamedOnItsCause(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			disk := make(chan struct{})
 			d := testDriver(t, &fakeGateway{}, func(context.Context, []ledger.Op) error { <-disk; return nil })
-			if wait := crowd(d); overloaded {
+			wait := crowd(d)
+			if overloaded {
 				wait.Store(longQueue)
 			}
 			defer start(d)()
@@ -104,6 +105,11 @@ func TestASlowWriteIsBlamedOnItsCause(t *testing.T) {
 			}
 			if got := isOne(t, d, "hypervigil_receiver_overloaded"); got != overloaded {
 				t.Errorf("the metric says overloaded = %t, want %t", got, overloaded)
+			}
+			wait.Store(0)
+			time.Sleep(time.Minute)
+			if got := overview.Of(d.measured(), time.Now()).Headline.Title; got != "Hypervigil cannot write its ledger" {
+				t.Errorf("without an overload, the headline is %q", got)
 			}
 		})
 	}

@@ -96,6 +96,10 @@ func failedLogins() []failedLogin {
 			only: config.LayerHost, want: rejects("exhausted"),
 		},
 		{
+			reason: dial.Other, state: sqlserver.StateExhausted, up: "0", variant: "with SQLServerInternalError", want: rejects("exhausted"),
+			also: own{series("mssql_server_diagnostics_error_sets", onInstance("SQL01", "component", "resource")...): is(3)},
+		},
+		{
 			reason: dial.Other, state: sqlserver.StateExhausted, up: "0", variant: "in turn with a hang", instead: hangsAtTimes,
 			want: outcome{alert: "SQLServerFaultUnknown"},
 		},
@@ -234,7 +238,7 @@ func newAlerting(t *testing.T) alerting {
 	return alerting{newEngine(t, []string{filepath.Join(Standard.String(), File)}, 15*time.Second), alertmanager}
 }
 
-// messages returns what operators get within some time of the fault, apart from the warning about a lack of resources.
+// messages returns what operators get within some time of the fault, apart from the alerts about a lack of resources.
 func (a alerting) messages(t *testing.T, f *fakeCluster, within time.Duration) []message {
 	t.Helper()
 	timing, err := Standard.Timing()
@@ -257,7 +261,8 @@ func (a alerting) messages(t *testing.T, f *fakeCluster, within time.Duration) [
 		for _, alert := range firing {
 			labels := labelSet(alert)
 			_, wasSent := sent[labels.String()]
-			if wasSent || labels["fault"] == "resource" || labels["alertname"] == "SQLServerHealthWarning" || a.muted(labels, firing) {
+			aboutResources := labels["fault"] == "resource" || labels["fault"] == "internal" || labels["alertname"] == "SQLServerHealthWarning"
+			if wasSent || aboutResources || a.muted(labels, firing) {
 				continue
 			}
 			waited := time.Unix(0, 0).Add(at).Sub(alert.FiredAt)

@@ -482,6 +482,18 @@ func noticeScenarios(timing Timing) []scenario {
 		story("an operator stopped it in a pause: SQLServerStopped is enough", with(crashed(4*minute, own{"hypervigil_pauses{}": is(1)}), func(f *fakeCluster) {
 			f.asked = []target{storyTarget("guest", timing.Guest, stoppedCleanly(fault, repaired(4*minute)))}
 		}), repaired(4*minute)),
+		story("it stays stopped on purpose while the guest's probes are lost", with(crashed(4*minute, nil), func(f *fakeCluster) {
+			stopped := stoppedCleanly(fault, repaired(4*minute))
+			guest := storyTarget("guest", timing.Guest, nil)
+			guest.labels = append(guest.labels, "vm", "SQL01")
+			guest.scrape = func(t time.Duration) scrape {
+				if t >= fault+2*minute && t < fault+3*minute+30*time.Second {
+					return nil
+				}
+				return stopped.scrape(t)
+			}
+			f.asked = []target{guest}
+		}), repaired(4*minute)),
 		story("its start failed with exit code 0, which pages", with(crashed(4*minute, nil), func(f *fakeCluster) {
 			f.asked = []target{storyTarget("guest", timing.Guest, stoppedBecause("failed", fault, repaired(4*minute)))}
 		}), repaired(4*minute), needed("MSSQLSERVER", fault+2*minute+moment, repaired(4*minute))),
