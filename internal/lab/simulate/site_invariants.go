@@ -117,9 +117,18 @@ func sameRecovery(c *changing, unchanged func() *changing) {
 		return
 	}
 	usual := unchanged()
+	if restartsVM(usual.firstRung) && c.hidesReplica() && c.offered() {
+		return
+	}
 	if usual.recovered() && (!c.recovered() || c.firstRung != usual.firstRung) {
 		c.run.breaks(stillProtected, "recovered: %t, with %q instead of %s", c.recovered(), c.firstRung, usual.firstRung)
 	}
+}
+
+// hidesReplica reports whether the VM no longer shares a name or an ID with its replica. G19 then asks for approval.
+func (c *changing) hidesReplica() bool {
+	m := c.run.Model
+	return c.Event == model.RenameVM && m.Has(model.ReplicaWithOwnIDs) && m.VM(c.VM).Partner != nil
 }
 
 // restartDoesNotMatter reports whether a restarted receiver can still recover the fault by itself. It does not know which VMs engaged the

@@ -1060,3 +1060,10 @@
     - {at: 4m25.796s, kind: fault, vm: SQL01, what: replica-failover, for: 59.976s}
     - {at: 4m33.996s, kind: fault, vm: SQL01, instance: MSSQLSERVER, what: sql-hang}
     - {at: 5m33.211s, kind: ack}
+- name: the judge expected a reset without approval of a renamed VM, whose replica has the old name and IDs of its own
+  variant: all layers in one entry
+  seed: 1798791108999236764
+  runs_on: host
+  quirks: [replica-with-own-ids]
+  paced: true
+  site: {event: rename-vm, variant: two rungs, vm: SQL01, fault: guest-crash, after: -26.215s, lag: 18.054s, by_hand: true}
