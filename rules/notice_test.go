@@ -365,10 +365,10 @@ func noticeScenarios(timing Timing) []scenario {
 			f.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), string(dial.DNS), "")
 		}), repaired(4*minute), unchecked(fault+minute, repaired(3*minute)),
 			needed("MSSQLSERVER", 2*minute+moment, 0)),
-		story("what is acted on for an instance has no second alert", with(healthy(), func(f *fakeCluster) {
+		story("an internal error does not explain a failed login, because by default nothing recovers it", with(healthy(), func(f *fakeCluster) {
 			f.errorSets = map[string]at{"SQL01/PAYROLL": always("system 3")}
 			f.sql["SQL01/PAYROLL"] = during(fault, repaired(2*minute), string(dial.QueryTimeout), "")
-		}), repaired(3*minute)),
+		}), repaired(3*minute), unreachable(fault+minute, repaired(2*minute))),
 
 		story("a login without the permission for master pages", with(healthy(), func(f *fakeCluster) {
 			f.sql["SQL01/PAYROLL"] = during(fault, repaired(3*minute), string(dial.Permission), "")
