@@ -13,6 +13,11 @@ const (
 	resynchronising = 10
 )
 
+const toReplica = "replica"
+
+// ToReplica reports whether a move was a failover to the replica.
+func (c Count) ToReplica() bool { return c.Detail == toReplica }
+
 // waitsAsReplica reports whether the VM is a replica that nobody has failed over.
 func (v *VM) waitsAsReplica() bool { return v.Replica && v.At.Replica != recovered }
 
@@ -70,7 +75,7 @@ func failOverReplica(m *Model, t *target) (func(), error) {
 	swap(&v.ID, &c.ID)
 	swap(&v.BIOSGUID, &c.BIOSGUID)
 	swap(&v.ProductUUID, &c.ProductUUID)
-	v.Counts.Moved = append(v.Counts.Moved, Count{m.now, "to " + v.Owner, "replica"})
+	v.Counts.Moved = append(v.Counts.Moved, Count{m.now, "to " + v.Owner, toReplica})
 	c.Changed = m.now
 	if !planned {
 		swap(&v.Replica, &c.Replica)

@@ -382,6 +382,15 @@ func lasting() map[string][]string {
 	}
 }
 
+// lastingFor is lasting for one VM. A replica that G33 has to verify as a new machine may lose its SQL Server before that.
+func (r *run) lastingFor(vm string) map[string][]string {
+	reasons := lasting()
+	if r.tookOverWithOwnIDs(vm) {
+		reasons["G33"] = append(reasons["G33"], "unproven")
+	}
+	return reasons
+}
+
 // forGood looks for incidents that ended, or that need an operator, because of a reason that can pass by itself.
 func (r *run) forGood() {
 	for i := range r.state.Incidents.Open() {
@@ -392,8 +401,7 @@ func (r *run) forGood() {
 		r.notTakenForStopped(&i)
 		r.crashNotTakenForStop(&i)
 		d, stopped := guard.Decide(i.Verdicts)
-		neverVerified := d.Guard == "G33" && d.Reason == "unproven" && r.tookOverWithOwnIDs(i.VM.Name)
-		if stopped && !neverVerified && !slices.Contains(lasting()[d.Guard], d.Reason) {
+		if stopped && !slices.Contains(r.lastingFor(i.VM.Name)[d.Guard], d.Reason) {
 			r.breaks(comesToAnEnd, "%s is %s for good because of %s %s: %s", i.ID, i.Phase, d.Guard, d.Reason, d.Detail)
 		}
 	}

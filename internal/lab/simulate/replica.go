@@ -45,11 +45,9 @@ func (r *run) hidesPartner(vm string, s *snapshot, rung remedy.Rung) bool {
 	return v.Partner != nil && len(s.copies) < 2
 }
 
-// tookOverWithOwnIDs reports whether a replica that G33 has to verify as a new machine has taken the place of a VM. Its SQL Server may
-// fail before that.
+// tookOverWithOwnIDs reports whether a replica with IDs of its own has taken the place of a VM.
 func (r *run) tookOverWithOwnIDs(vm string) bool {
-	failedOver := func(move model.Count) bool { return move.Detail == "replica" }
-	return r.Model.Has(model.ReplicaWithOwnIDs) && slices.ContainsFunc(r.Model.VM(vm).Counts.Moved, failedOver)
+	return r.Model.Has(model.ReplicaWithOwnIDs) && slices.ContainsFunc(r.Model.VM(vm).Counts.Moved, model.Count.ToReplica)
 }
 
 // restartsVM reports whether an action boots the guest again; the judge's own copy.

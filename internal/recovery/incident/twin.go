@@ -14,7 +14,9 @@ func (s *State) twinOf(id evidence.VM) (evidence.VM, bool) {
 		names, _ := s.VMs.namesOf.get(machine{Cluster: entry.Name, Name: strings.ToUpper(own.ComputerName)})
 		for _, name := range names {
 			other := evidence.VM{Cluster: entry.Name, Name: name}
-			if other != id && s.leadsTo(other, own) {
+			// A copy of a VM at another site has the same name and IDs. Only their hosts tell the two apart.
+			onOtherHosts := entry.Name != id.Cluster && own.VMID != "" && s.VMs.of(other).Identity.Binding.VMID != ""
+			if other != id && !onOtherHosts && s.leadsTo(other, own) {
 				return other, true
 			}
 		}

@@ -30,19 +30,22 @@ receiver: {policies: {all: {mode: act}}}
 		change func(*evidence.Identity) // the proof of the other entry
 		twins  bool
 	}{
-		"the same machine":           {func(*evidence.Identity) {}, true},
-		"its proof lacks a right":    {func(p *evidence.Identity) { p.Missing = []string{"no login"} }, true},
-		"a namesake":                 {func(p *evidence.Identity) { p.Binding.ProductUUID = "0A1B2C3D-0000-4000-8000-00000000FFFF" }, false},
-		"a clone with another name":  {func(p *evidence.Identity) { p.Binding.ComputerName = "SQL8" }, false},
-		"its address is wrong":       {func(p *evidence.Identity) { p.Differs = []string{"two machines"} }, false},
-		"it has a new address since": {func(p *evidence.Identity) { p.Binding.Names.Guest = "old.example" }, false},
+		"the same machine":                     {func(*evidence.Identity) {}, true},
+		"its proof lacks a right":              {func(p *evidence.Identity) { p.Missing = []string{"no login"} }, true},
+		"a namesake":                           {func(p *evidence.Identity) { p.Binding.ProductUUID = "0A1B2C3D-0000-4000-8000-00000000FFFF" }, false},
+		"a copy on the hosts of another entry": {func(p *evidence.Identity) { p.Binding.VMID = "vm-7" }, false},
+		"a clone with another name":            {func(p *evidence.Identity) { p.Binding.ComputerName = "SQL8" }, false},
+		"its address is wrong":                 {func(p *evidence.Identity) { p.Differs = []string{"two machines"} }, false},
+		"it has a new address since":           {func(p *evidence.Identity) { p.Binding.Names.Guest = "old.example" }, false},
 	} {
 		s := New(cfg, now)
 		for _, id := range []evidence.VM{own, other} {
 			proof := evidence.Identity{VM: id, At: now, Binding: evidence.Binding{
 				ComputerName: "SQL7", ProductUUID: "0A1B2C3D-0000-4000-8000-000000000007", Names: s.names[s.inventoried[id]],
 			}}
-			if id == other {
+			if id == own {
+				proof.Binding.VMID = "vm-7"
+			} else {
 				c.change(&proof)
 			}
 			s, _ = Step(s, IdentityVerified{At: At(now), Identity: proof})
